@@ -154,14 +154,17 @@ const MISSES: &[Limit] = &[
         page: "verifier.md",
         quotation: "The same holds for a push that is approved later",
         applies: |world, index| {
-            let Some(next) = world.landings.get(index + 1) else { return false };
+            let mut later = world.landings.iter().enumerate().skip(index + 1);
+            let Some((position, next)) = later.find(|(_, landing)| landing.green.is_some()) else {
+                return false;
+            };
             let Some(number) = next.change.request else { return false };
             let request = &world.requests[&number];
             let is_approved = |pushed: &Finding| {
                 let signers = request.signers.iter().copied();
                 meet_quorum(signers, pushed.environment, &next.change.before)
             };
-            is_unrecorded(world, index + 1)
+            is_unrecorded(world, position)
                 && request.catch_up_review.is_some()
                 && world.landings[index].findings.iter().all(is_approved)
         },

@@ -8,6 +8,7 @@ use crate::adopt::{key_file, secret_file};
 use crate::computer::Output;
 use crate::host::{Commit, branch};
 use crate::promise::{Promise, Violation};
+use crate::settings::Edit;
 use crate::story::{Method, Number, Person};
 
 /// One run of `ci request`.
@@ -19,6 +20,8 @@ pub(super) struct Check {
     pub(super) output: Output,
     /// Those of the documents that the comment shows.
     digests: Vec<String>,
+    /// What those documents do. The plan for a cluster stays when a duplicate is merged and not applied.
+    shown_edits: Vec<Edit>,
 }
 
 impl Check {
@@ -64,6 +67,12 @@ impl World {
         check.head = self.head(number)?;
         self.host.set_ref(&format!("refs/pull/{number}/head"), &check.head);
 
+        if let Some(same) = previous.as_ref().filter(|previous| previous.digests == check.digests)
+            && check.shown_edits.is_empty()
+            && self.target.is_some()
+        {
+            check.shown_edits.clone_from(&same.shown_edits);
+        }
         if previous.is_some_and(|previous| previous.digests != check.digests) {
             self.account.note_new_plans(number);
             let request = self.request(number);
@@ -82,10 +91,12 @@ impl World {
         let runner = self.runner(event).with("COUNTERSIGN_PLANNER_KEY", key);
         runner.git(&format!("checkout --detach {merge}"));
         let output = runner.countersign("ci request --comment ../comment.md");
+        let change = self.change_to(merge, request);
         Check {
             base: self.host.main(),
             head: merge.to_owned(),
-            change: self.change_to(merge, request),
+            shown_edits: change.edits(),
+            change,
             digests: digests_in(&runner.read("../comment.md")),
             output,
         }
@@ -200,7 +211,7 @@ impl World {
             request: number,
             signer,
             decision,
-            edits: if has_signed { check.change.edits() } else { Vec::new() },
+            edits: if has_signed { check.shown_edits } else { Vec::new() },
             time,
         });
         self.count_late_signatures(number);

@@ -106,7 +106,7 @@ impl PushRecord {
             self.opener.clone_from(&event.opener);
         }
         let version = Version::at(tree, &event.protected, &event.head)?;
-        let unexplained = version.unexplained(tree, &self.pushes)?;
+        let unexplained = self.unexplained(&version, tree)?;
         let has_new_edits = !unexplained.is_empty();
         let mut claimed = unexplained.clone();
         if has_new_edits {
@@ -135,6 +135,27 @@ impl PushRecord {
             None => self.heads.push(head),
         }
         Ok(())
+    }
+
+    /// The edits of a version that no recorded push has brought.
+    fn unexplained(&self, version: &Version, tree: &WorkTree) -> Result<Edits, RequestError> {
+        let mut open = version.unexplained(tree, &self.pushes)?;
+        // When the request below a stacked one is merged, the same commits make a smaller edit.
+        for head in self.heads.iter().filter(|head| head.base != version.base.as_str()) {
+            let mut seen = open.clone();
+            seen.retain(|path, edit| {
+                let pushes = self.pushes.iter().take(head.known_pushes);
+                let mut pushed = pushes.filter_map(|push| push.edits.get(path));
+                !head.unclaimed.contains(path) && pushed.any(|pushed| pushed.after == edit.after)
+            });
+            if !seen.is_empty() {
+                let earlier = version.edits_up_to(tree, &head.commit.parse()?)?;
+                open.retain(|path, edit| {
+                    !seen.contains_key(path) || earlier.get(path) != Some(edit)
+                });
+            }
+        }
+        Ok(open)
     }
 
     /// Removes those of the new edits for which the sender of the event does not answer.
@@ -168,7 +189,7 @@ impl PushRecord {
             return Ok(());
         }
         let earlier = Version::at(tree, &event.protected, before)?;
-        let missed = earlier.unexplained(tree, &self.pushes)?;
+        let missed = self.unexplained(&earlier, tree)?;
         let pushed_now = version.unexplained(tree, &[earlier.into_push()])?;
         // A person who edits a file answers for all of it. A bot reads nothing.
         edits.retain(|path, _| {

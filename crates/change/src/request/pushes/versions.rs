@@ -50,6 +50,19 @@ impl Version {
         Ok(open)
     }
 
+    /// The edits between its base and another commit; none unless that commit was made on this base.
+    pub(super) fn edits_up_to(
+        &self,
+        tree: &WorkTree,
+        commit: &ObjectId,
+    ) -> Result<Edits, GitError> {
+        let repository = tree.repository();
+        if !repository.contains(commit)? || !repository.is_ancestor(&self.base, commit)? {
+            return Ok(Edits::new());
+        }
+        edits_between(tree, &self.base, commit)
+    }
+
     /// The edits as they would be on another base, for the paths where Git can move them there and
     /// back. Without the way back, undoing a change of the base would pass for a rebase.
     fn edits_on(&self, tree: &WorkTree, other_base: &ObjectId) -> Result<Edits, GitError> {
