@@ -58,7 +58,7 @@ warn contains {"id": "missing_reference", "change": change.id, "msg": msg} if {
 changes_by_id[change.id] := change if some change in input.effect.changes
 
 what_is_missing(missing, "") := sprintf(
-	"depends on %s, which was not found in Git; correct the name, or add the object",
+	"depends on %s, which was not found in this target; correct the name, or make sure that something deploys it",
 	[missing],
 )
 

@@ -189,8 +189,12 @@ impl Assessment {
         let is_presumed = doubts.peek().is_some()
             && doubts.all(|reason| reason.rule == PRESUMED_RULE)
             && self.reasons.iter().all(|reason| reason.rule != HIDDEN_RULE);
-        (self.certainty == Certainty::Unknown && !is_presumed)
-            || self.reasons.iter().any(|reason| reason.rule == UNCONFIRMED_RULE)
+        (self.certainty == Certainty::Unknown && !is_presumed) || self.is_unconfirmed()
+    }
+
+    /// Whether an alarm was dropped without proof that the change is harmless.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.reasons.iter().any(|reason| reason.rule == UNCONFIRMED_RULE)
     }
 
     /// Whether the flag `host` is only for other code, and the pods are known to gain no access.

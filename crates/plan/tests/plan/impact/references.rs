@@ -151,3 +151,16 @@ fn a_file_that_git_lacks_provides_nothing() {
         assert_eq!(missing(&trial).len(), count, "{reason}");
     }
 }
+
+#[test]
+fn a_folder_of_routes_need_not_have_their_services() {
+    let route = |namespace: &str, service: &str| {
+        let spec = json!({"spec": {"defaultBackend": {"service": {"name": service}}}});
+        object("networking.k8s.io/v1", "Ingress", namespace, spec)
+    };
+    assert_eq!(missing(&folder([]).create(route("elsewhere", "board"))), NONE);
+    assert_eq!(missing(&folder([]).create(route("elsewhere", "web"))), ["Service web"]);
+    assert_eq!(missing(&folder([]).create(route("shop", "board"))), ["Service board"]);
+    let knative = named("serving.knative.dev/v1", "Service", "board", json!({}));
+    assert_eq!(missing(&folder([knative]).create(route("shop", "board"))), NONE);
+}

@@ -255,3 +255,161 @@ fn replicas_that_are_filled_in_later_are_not_one() {
     table.mentions(&recreated, "R!", "their number is not known");
     table.end();
 }
+
+#[test]
+fn a_wider_filter_leaves_nothing_out() {
+    let mut table = Table::default();
+    let included = |old: &str, new: &str| {
+        let source = json!({"path": "web", "directory": {"include": old}});
+        let spec = json!({"source": source, "syncPolicy": {"automated": {"prune": true}}});
+        folder([custom("argoproj.io/v1alpha1", "Application", spec)]).update(
+            "argoproj.io/Application/shop/x",
+            "/spec/source/directory/include",
+            json!(new),
+        )
+    };
+    signed_row(&mut table, "wider", &included("a.yaml", "{b.yaml,a.yaml}"), "R?", ".");
+    table.row("other", &included("{a.yaml,b.yaml}", "{a.yaml,c.yaml}"), "D?", ".");
+    table.row("first", &included("", "{a.yaml,}"), "D?", ".");
+
+    let backed_up = |namespace: &str| {
+        let spec = json!({"template": {"includedNamespaces": ["shop"]}});
+        folder([custom("velero.io/v1", "Schedule", spec)]).update(
+            "velero.io/Schedule/shop/x",
+            "/spec/template/includedNamespaces",
+            json!([namespace]),
+        )
+    };
+    signed_row(&mut table, "all", &backed_up("*"), "M~", ".");
+    table.row("another", &backed_up("wiki"), "M", "guard-removed");
+    table.end();
+}
+
+#[test]
+fn a_denial_grants_nothing() {
+    for (old, new, grants) in [("allow", "deny", false), ("deny", "allow", true)] {
+        let roles = |effect| json!([{"name": "dev", "policies": [format!("p, dev, applications, sync, *, {effect}")]}]);
+        let name = "argoproj.io/AppProject/shop/x";
+        let project = custom("argoproj.io/v1alpha1", "AppProject", json!({"roles": roles(old)}));
+        let outcome = folder([project]).update(name, "/spec/roles", roles(new)).run();
+        assert_eq!(outcome.of(name).flags.contains(&Flag::Privilege), grants);
+    }
+}
+
+#[test]
+fn a_workload_of_another_kind_gains_only_what_the_old_one_lacked() {
+    let agent = |kind: &str| {
+        let pod = json!({"hostNetwork": true, "containers": [{"name": "a", "image": "agent:1"}]});
+        custom("apps/v1", kind, json!({"template": {"spec": pod}}))
+    };
+    let new = "apps/DaemonSet/shop/x";
+    let replaced = |successor| {
+        folder([agent("Deployment")]).create(successor).delete("apps/Deployment/shop/x").run()
+    };
+    let same = replaced(agent("DaemonSet"));
+    assert!(!same.of(new).flags.contains(&Flag::Host) && same.of(new).is_in_doubt());
+    for (field, value) in [("hostPID", json!(true)), ("containers/0/image", json!("other:1"))] {
+        let gained = with(agent("DaemonSet"), &format!("/spec/template/spec/{field}"), value);
+        assert!(replaced(gained).of(new).flags.contains(&Flag::Host), "{field}");
+    }
+    let beside = folder([agent("Deployment")]).create(agent("DaemonSet")).run();
+    assert!(beside.of(new).flags.contains(&Flag::Host));
+}
+
+#[test]
+fn a_key_that_no_reader_names_can_go() {
+    let mut table = Table::default();
+    let dropped = |container: Value| {
+        let keys = json!({"encryptedData": {"old": "AgA", "kept": "AgB"}});
+        let sealed = named(custom("bitnami.com/v1alpha1", "SealedSecret", keys), "login");
+        folder([sealed, custom("v1", "Pod", json!({"containers": [container]}))]).update(
+            "bitnami.com/SealedSecret/shop/login",
+            "/spec/encryptedData",
+            json!({"kept": "AgB"}),
+        )
+    };
+    let reading = |key: &str| json!({"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "login", "key": key}}}]});
+    signed_row(&mut table, "unread", &dropped(reading("kept")), "R~", ".");
+    table.row("read", &dropped(reading("old")), "O~", ".");
+    let all = with(reading("kept"), "/envFrom", json!([{"secretRef": {"name": "login"}}]));
+    table.row("all", &dropped(all), "O~", ".");
+    table.row("unknown", &dropped(json!({})), "O~", ".");
+    table.end();
+}
+
+#[test]
+fn a_corrected_route_or_certificate_raises_no_alarm() {
+    const ROUTE: &str = "gateway.networking.k8s.io/HTTPRoute/shop/x";
+    let mut table = Table::default();
+    let version = "gateway.networking.k8s.io/v1";
+    let listener = json!({"name": "https", "port": 443, "protocol": "HTTPS", "tls": {}});
+    let gateway = custom(version, "Gateway", json!({"listeners": [listener]}));
+    let attached = |namespace: &str| {
+        let rules = json!([{"backendRefs": [{"name": "web", "port": 8080}]}]);
+        let spec = json!({"parentRefs": [{"name": "x", "namespace": namespace}], "rules": rules});
+        folder([gateway.clone(), custom(version, "HTTPRoute", spec)])
+    };
+    let parent = "/spec/parentRefs/0/namespace";
+    signed_row(
+        &mut table,
+        "found",
+        &attached("shoq").update(ROUTE, parent, json!("shop")),
+        "R~",
+        "exposure",
+    );
+    table.row("lost", &attached("shop").update(ROUTE, parent, json!("shoq")), "O~", "exposure");
+    let port = attached("shop").update(ROUTE, "/spec/rules/0/backendRefs/0/port", json!(80));
+    signed_row(&mut table, "port", &port, "R?", ".");
+    let options = attached("shop").update(
+        "gateway.networking.k8s.io/Gateway/shop/x",
+        "/spec/listeners/0/tls/options",
+        json!({"a": "b"}),
+    );
+    signed_row(&mut table, "options", &options, "M?", ".");
+    table.end();
+}
+
+#[test]
+fn probes_show_that_pods_follow_their_service() {
+    let mut table = Table::default();
+    let moved = |probed: u16| {
+        let container = json!({"name": "a", "readinessProbe": {"httpGet": {"port": 80}}});
+        let pod =
+            json!({"metadata": {"labels": {"app": "x"}}, "spec": {"containers": [container]}});
+        let service = json!({"selector": {"app": "x"}, "ports": [{"port": 80, "targetPort": 80}]});
+        folder([
+            custom("v1", "Service", service),
+            custom("apps/v1", "Deployment", json!({"template": pod})),
+        ])
+        .update("/Service/shop/x", "/spec/ports/0/targetPort", json!(8080))
+        .update(
+            "apps/Deployment/shop/x",
+            "/spec/template/spec/containers/0/readinessProbe/httpGet/port",
+            json!(probed),
+        )
+    };
+    signed_row(&mut table, "follows", &moved(8080), "R~", ".");
+    table.row("elsewhere", &moved(8081), "O~", ".");
+    table.end();
+}
+
+#[test]
+fn only_a_volume_of_the_pod_is_lost_at_each_restart() {
+    let mut table = Table::default();
+    for (kind, says) in
+        [("nfs", "its new volume may lack the data"), ("emptyDir", "lost at each restart")]
+    {
+        let pod = json!({
+            "containers": [{"name": "a", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}],
+            "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+        });
+        let trial = folder([custom("apps/v1", "Deployment", json!({"template": {"spec": pod}}))])
+            .update(
+                "apps/Deployment/shop/x",
+                "/spec/template/spec/volumes/0",
+                json!({"name": "data", kind: {}}),
+            );
+        table.mentions(&trial, "D~", says);
+    }
+    table.end();
+}

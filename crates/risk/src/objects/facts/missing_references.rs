@@ -255,7 +255,7 @@ impl Check<'_, '_> {
         }
         added.candidates.iter().any(|name| {
             if name.group.is_empty() && name.namespace == user.namespace {
-                return !name.namespace.is_empty();
+                return !name.namespace.is_empty() && !self.has_only_routes_to(name);
             }
             let mut peers = self.graph.of_kind(&name.group, &name.kind);
             peers.any(|(_, peer)| {
@@ -264,6 +264,21 @@ impl Check<'_, '_> {
                 peer.id != user && (peer.before.is_some() || is_beside)
             })
         })
+    }
+
+    /// Whether the folder leaves the Services of a namespace to another. A Service of that name elsewhere
+    /// suggests a wrong namespace instead.
+    fn has_only_routes_to(&self, name: &ResourceId) -> bool {
+        if name.kind != "Service" {
+            return false;
+        }
+        self.graph.request(|lists| {
+            required_lists::contents(lists, &name.namespace);
+            required_lists::mentions(lists, &name.name);
+        });
+        let mut neighbors = self.graph.in_namespace(&name.namespace);
+        neighbors.all(|node| node.workload.is_none() && node.id.kind != "Service")
+            && self.graph.of_kind("", "Service").all(|(_, other)| other.id.name != name.name)
     }
 
     /// If the folder worked with a name, then the cluster gets the object in another way.

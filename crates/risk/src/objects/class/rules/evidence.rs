@@ -26,8 +26,14 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
     let mut rules = answered_rules(evidence).to_vec();
     rules.retain(|rule| !context.case.rules.is_own(rule));
     let says = describe(evidence, witness);
-    let is_only_a_sign =
-        matches!(evidence, Evidence::Unread | Evidence::NewInstallation | Evidence::TargetGone);
+    let is_only_a_sign = matches!(
+        evidence,
+        Evidence::Unread
+            | Evidence::NewInstallation
+            | Evidence::TargetGone
+            | Evidence::KeysUnread
+            | Evidence::ParentFound
+    );
     // These are also found for changes that raised no alarm.
     let averts_alarm = (evidence == Evidence::GeneratedDenial && out.has("policy.first"))
         || (evidence == Evidence::PlainView && out.has("binding.widened"));
@@ -96,7 +102,10 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "istio.hidden",
             "traffic.way-gone",
         ],
-        Evidence::ListenersKept => &["traffic.way-gone"],
+        Evidence::ListenersKept | Evidence::ParentFound => &["traffic.way-gone"],
+        Evidence::KeysUnread => {
+            &["external-secrets.key-removed", "other-operators.sealed-key-removed"]
+        }
         Evidence::Unnamed => &[
             "argo.project-deleted",
             "cert-manager.issuer-deleted",
@@ -146,7 +155,14 @@ fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
     if evidence == Evidence::GeneratedDenialIfNewer {
         OUTAGE
     } else if is_for_cluster
-        || matches!(evidence, Evidence::AbsentAccounts | Evidence::OtherWriter | Evidence::Unread)
+        || matches!(
+            evidence,
+            Evidence::AbsentAccounts
+                | Evidence::OtherWriter
+                | Evidence::Unread
+                | Evidence::KeysUnread
+                | Evidence::ParentFound
+        )
     {
         DISRUPTIVE
     } else if context.before().is_null() {
@@ -175,6 +191,10 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
             "cuts off other traffic only if {witness} has generated no policy here, as in a namespace that is older"
         ),
         Evidence::TargetGone => format!("{witness} is deleted with it"),
+        Evidence::KeysUnread => {
+            format!("its Secret loses keys, but {witness} and all other readers here name only those that stay")
+        }
+        Evidence::ParentFound => format!("leaves a Gateway that this directory lacks for {witness}"),
         Evidence::OwnRole => "only accounts of its own chart hold it".to_owned(),
         Evidence::NewNamespace | Evidence::NewInstallation => {
             "applies only to a new namespace".to_owned()

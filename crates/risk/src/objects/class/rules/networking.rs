@@ -46,10 +46,20 @@ fn check_listeners(context: &RuleContext<'_>, out: &mut Findings) {
             out.mark_unexamined();
         }
     }
-    if let Some(listener) = after.iter().find(|listener| !before.contains(listener)) {
+    if let Some(listener) =
+        after.iter().find(|new| !before.iter().any(|old| is_same_entrance(old, new)))
+    {
         let says = format!("is reached through the listener {}", name(listener));
         out.flag(Flag::Exposure, "traffic.way-added", says);
     }
+}
+
+/// Other certificates or options of TLS let nobody else in.
+fn is_same_entrance(old: &Value, new: &Value) -> bool {
+    let [old_fields, new_fields] =
+        [old, new].map(|listener| members(listener, "").filter(|(field, _)| *field != "tls"));
+    let client_check = "/tls/frontendValidation";
+    old_fields.eq(new_fields) && old.pointer(client_check) == new.pointer(client_check)
 }
 
 /// How a listener stops serving what it did; `None` if it only serves more.

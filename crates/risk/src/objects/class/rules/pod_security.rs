@@ -33,8 +33,13 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if before == after && context.verb == ChangeKind::Update {
         return;
     }
-    host_access::compare(before, after, out);
-    if host_ports(after).any(|port| !host_ports(before).any(|old| old == port)) {
+    let predecessor = predecessor_on_host(context, after);
+    if predecessor.is_some() {
+        out.leave_to_people();
+    }
+    let earlier = predecessor.unwrap_or(before);
+    host_access::compare(earlier, after, out);
+    if host_ports(after).any(|port| !host_ports(earlier).any(|old| old == port)) {
         out.flag(Flag::Exposure, "pod.host-port", "is reached on a port of the host");
     }
     let known = super::workload::images(before);
@@ -82,4 +87,20 @@ fn check_secret_access(context: &RuleContext<'_>, out: &mut Findings) {
             format!("reads Secret {}", quote::name(name)),
         );
     }
+}
+
+/// The pod template of a deleted workload whose place a new one with access to its node takes, under
+/// another kind or name.
+fn predecessor_on_host<'a>(context: &RuleContext<'a>, pod: &Value) -> Option<&'a Value> {
+    const KINDS: [&str; 3] = ["DaemonSet", "Deployment", "StatefulSet"];
+    if context.verb != ChangeKind::Create || !host_access::has_host_access(pod) {
+        return None;
+    }
+    let own = &context.case.id;
+    let deleted = KINDS.into_iter().flat_map(|kind| context.plan().deletions(kind));
+    deleted.filter(|old| old.id.namespace == own.namespace).find_map(|old| {
+        let old_pod = template(&old.id.group, &old.id.kind, old.before)?;
+        let has_same_images = super::workload::images(old_pod) == super::workload::images(pod);
+        (old.id.name == own.name || has_same_images).then_some(old_pod)
+    })
 }

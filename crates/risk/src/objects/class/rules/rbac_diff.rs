@@ -17,6 +17,9 @@ const NEWER_APIS: [[(&str, &str); 2]; 3] = [
     [("extensions", "ingresses"), ("networking.k8s.io", "ingresses")],
 ];
 
+/// Groups of Kubernetes whose resources have the names of better known ones.
+const SECOND_GROUPS: [&str; 3] = ["events.k8s.io", "extensions", "metrics.k8s.io"];
+
 /// Summarizes the permissions that one set of rules adds to another, each as `list secrets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::objects::class) struct AddedPermissions {
@@ -64,7 +67,10 @@ fn describe(group: &str, resource: &str, verb: &str, name: Option<&str>) -> Stri
         ("", "*") => format!("{verb} all resources of the core API"),
         (group, "*") => format!("{verb} all resources of {}", quote::name(group)),
         // The resources of an operator can have the names of others, such as `services`.
-        (group, resource) if group.contains('.') && !group.ends_with(".k8s.io") => {
+        (group, resource)
+            if (group.contains('.') && !group.ends_with(".k8s.io"))
+                || SECOND_GROUPS.contains(&group) =>
+        {
             format!("{verb} {} of {}", quote::name(resource), quote::name(group))
         }
         (_, resource) => format!("{verb} {}", quote::name(resource)),

@@ -19,11 +19,13 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 11] = [
+const EXCEPTIONS: [Exception; 14] = [
     Exception {
         rule: "argo.files-excluded",
-        applies: only_adds_sources,
-        says: "also deploys some files of a new source",
+        applies: |before, after| {
+            only_adds_sources(before, after) || only_includes_more(before, after)
+        },
+        says: "also deploys further files",
     },
     Exception {
         rule: "argo.objects-renamed",
@@ -31,6 +33,11 @@ const EXCEPTIONS: [Exception; 11] = [
             only_adds_sources(before, after) && keeps_destination(before, after)
         },
         says: "also deploys a new source",
+    },
+    Exception {
+        rule: "argo.project-roles-widened",
+        applies: only_denies_more,
+        says: "its members may do less",
     },
     Exception {
         rule: "argo.values-file-removed",
@@ -77,6 +84,16 @@ const EXCEPTIONS: [Exception; 11] = [
         applies: |before, _| before.pointer("/spec/backupTargetURL").is_some_and(|url| url == ""),
         says: "was unused, since its URL is empty",
     },
+    Exception {
+        rule: "velero.filter-added",
+        applies: only_includes_everything,
+        says: "includes all that it did",
+    },
+    Exception {
+        rule: "velero.includes-less",
+        applies: only_includes_everything,
+        says: "includes all that it did",
+    },
 ];
 
 /// Takes the alarm and the flags from each match that has an exception. People still sign.
@@ -112,6 +129,51 @@ fn only_adds_sources(before: &Value, after: &Value) -> bool {
         let copies_in =
             |side| sources(side).filter(|other| content(old).eq(content(other))).count();
         copies_in(after) >= copies_in(before)
+    })
+}
+
+/// Whether each source keeps the patterns that it includes, and excludes no others.
+fn only_includes_more(before: &Value, after: &Value) -> bool {
+    let is_wider = |(old, new): (&Value, &Value)| {
+        let [was, is] = [old, new].map(|source| alternatives(text(source, "/directory/include")));
+        let kept = ["/path", "/directory/exclude", "/helm/skipCrds"];
+        was.is_subset(&is) && kept.iter().all(|field| old.pointer(field) == new.pointer(field))
+    };
+    sources(before).count() == sources(after).count()
+        && sources(before).zip(sources(after)).all(is_wider)
+}
+
+/// `a` and `b` for the pattern `{a,b}`. No pattern matches all files.
+fn alternatives(pattern: &str) -> BTreeSet<&str> {
+    let listed = pattern.strip_prefix('{').and_then(|rest| rest.strip_suffix('}'));
+    match listed.filter(|listed| !listed.contains(['{', '['])) {
+        Some(listed) => listed.split(',').collect(),
+        None if pattern.is_empty() => BTreeSet::from(["*"]),
+        None => BTreeSet::from([pattern]),
+    }
+}
+
+/// Whether the roles of an AppProject keep their groups and denials, and gain nothing but denials.
+fn only_denies_more(before: &Value, after: &Value) -> bool {
+    let is_denial = |line: &&str| line.rsplit(',').next().is_some_and(|last| last.trim() == "deny");
+    let [old_roles, new_roles] = [before, after].map(|project| list(project, "/spec/roles"));
+    old_roles.len() == new_roles.len()
+        && old_roles.iter().zip(new_roles).all(|(old, new)| {
+            let [was, is] = [old, new].map(|role| BTreeSet::from_iter(strings(role, "/policies")));
+            ["name", "groups"].iter().all(|field| old.get(field) == new.get(field))
+                && is.difference(&was).all(is_denial)
+                && !was.difference(&is).any(is_denial)
+        })
+}
+
+/// Whether each filter of a backup schedule that changes becomes `*`.
+fn only_includes_everything(before: &Value, after: &Value) -> bool {
+    let fields = [before, after].into_iter().flat_map(|side| members(side, "/spec/template"));
+    let mut filters =
+        fields.filter(|(field, _)| field.starts_with("included") || field.contains("Selector"));
+    filters.all(|(field, _)| {
+        let at = format!("/spec/template/{field}");
+        before.pointer(&at) == after.pointer(&at) || strings(after, &at).eq(["*"])
     })
 }
 

@@ -64,7 +64,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let published: BTreeSet<&str> = backends(&before).collect();
     if (!moved.is_empty() || !lost.is_empty())
-        && backends(&after).any(|backend| !backend.is_empty() && !published.contains(backend))
+        && backends(&after).any(|backend| !published.contains(backend))
     {
         out.flags(&[Flag::Exposure]);
     }
@@ -135,8 +135,10 @@ fn describe_move(
     }
 }
 
+/// Each as `namespace/name`, without its port.
 fn backends(table: &RoutingTable) -> impl Iterator<Item = &str> {
-    table.0.values().flat_map(BTreeMap::keys).map(|destination| destination.backend.as_str())
+    let destinations = table.0.values().flat_map(BTreeMap::keys);
+    destinations.filter_map(|destination| Some(destination.backend.rsplit_once(':')?.0))
 }
 
 fn filters(route: &Value) -> Vec<&Value> {

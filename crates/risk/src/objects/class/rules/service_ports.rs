@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
+use countersign_manifest::document::json::walk;
 use serde_json::Value;
 
 use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE, POSSIBLE};
@@ -110,8 +111,12 @@ fn check_target(context: &RuleContext<'_>, port: i64, sides: [&Value; 2], out: &
         && is.iter().all(is_declared)
         && !was.is_empty()
         && !was.iter().any(is_declared);
+    let probes_follow = !pods_follow && probes_move(context, &old, &new);
+    if probes_follow {
+        out.leave_to_people();
+    }
     let (old, new) = (quote::name(&old), quote::name(&new));
-    if pods_follow {
+    if pods_follow || probes_follow {
         let says = format!(
             "port {port} follows its pods from {old} to {new}, with a gap during the rollout"
         );
@@ -124,6 +129,24 @@ fn check_target(context: &RuleContext<'_>, port: i64, sides: [&Value; 2], out: &
             format!("port {port} leads to port {new} of its pods instead of {old}"),
         );
     }
+}
+
+/// Pods need not declare their ports, but their probes show where they listen.
+fn probes_move(context: &RuleContext<'_>, old: &str, new: &str) -> bool {
+    let is_probed = |workload: &Value, port: &str| {
+        let probes =
+            walk(workload).filter_map(|part| part.get("httpGet").or(part.get("tcpSocket")));
+        probes.filter_map(|probe| number(probe, "/port")).any(|own| own.to_string() == port)
+    };
+    let mut selected = context.selects(&context.case.id, edge_types::SELECTS).peekable();
+    selected.peek().is_some()
+        && selected.all(|matched| {
+            context.change_for(matched.workload).is_some_and(|workload| {
+                is_probed(workload.before, old)
+                    && is_probed(workload.after, new)
+                    && !is_probed(workload.after, old)
+            })
+        })
 }
 
 /// Ingresses and monitors may refer to a port by its name.

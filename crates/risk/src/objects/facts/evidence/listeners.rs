@@ -28,7 +28,7 @@ pub(super) fn compare(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge
     let [old, new] = [change.before, change.after]
         .map(|route| members(route, "/spec").filter(|(field, _)| *field != "parentRefs"));
     if change.differs("/spec/parentRefs") && old.eq(new) {
-        return route_keeps_listeners(graph, node);
+        return route_keeps_listeners(graph, node).or_else(|| route_finds_parent(graph, node));
     }
     None
 }
@@ -81,6 +81,21 @@ fn route_keeps_listeners(graph: &Graph<'_>, route: &Node<'_>) -> Option<Edge> {
         witness = Some(gateway.id);
     }
     Some(Evidence::ListenersKept.edge(route.id, witness?))
+}
+
+/// A route that keeps the name of its only Gateway, and corrects the namespace.
+fn route_finds_parent(graph: &Graph<'_>, route: &Node<'_>) -> Option<Edge> {
+    let [[old], [new]] = [route.before?, route.after?].map(|side| list(side, "/spec/parentRefs"))
+    else {
+        return None;
+    };
+    let [old, new] = [old, new]
+        .map(|parent| id(GROUP, "Gateway", parent_namespace(parent, route), text(parent, "/name")));
+    let gateway = graph.node(&new).filter(|gateway| gateway.before.is_some())?;
+    let is_repair = old.name == new.name
+        && graph.node(&old).is_none()
+        && !serving(graph, gateway, route, Side::After).is_empty();
+    is_repair.then(|| Evidence::ParentFound.edge(route.id, gateway.id))
 }
 
 /// Whether `redirect` sends all requests for the hosts of `route` to the same address over HTTPS.

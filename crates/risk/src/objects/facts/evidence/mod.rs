@@ -13,6 +13,7 @@ mod lost_targets;
 mod own_roles;
 mod restrictions;
 mod unnamed;
+mod unread_keys;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
@@ -76,10 +77,14 @@ pub(crate) enum Evidence {
     GeneratedDenialIfNewer,
     /// The workload of a deleted autoscaler is deleted too.
     TargetGone,
+    /// The readers of a Secret name its keys, and none names one that it loses.
+    KeysUnread,
+    /// A route leaves a Gateway that the folder lacks, for one that it has.
+    ParentFound,
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 22] = [
+    const NAMES: [(Self, &'static str); 24] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
@@ -102,6 +107,8 @@ impl Evidence {
         (Self::GeneratedDenial, "generated-denial"),
         (Self::GeneratedDenialIfNewer, "generated-denial-if-newer"),
         (Self::TargetGone, "target-gone"),
+        (Self::KeysUnread, "keys-unread"),
+        (Self::ParentFound, "parent-found"),
     ];
 
     /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
@@ -136,6 +143,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
         edges.extend(guards::of_pods(graph, change));
         if !change.before.is_null() && !change.after.is_null() {
             edges.extend(guards::of_routes(graph, change));
+            edges.extend(unread_keys::evidence(graph, change));
             edges.extend(own_roles::evidence(graph, change));
             edges.extend(admissions::compare(graph, change));
             edges.extend(listeners::compare(graph, change));

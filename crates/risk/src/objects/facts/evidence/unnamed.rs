@@ -32,10 +32,11 @@ const SECRET_WRITERS: [&str; 2] =
     ["bitnami.com/SealedSecret", "external-secrets.io/ExternalSecret"];
 
 /// Labels and annotations that only say where an object comes from.
-const ORIGIN_KEYS: [&str; 7] = [
+const ORIGIN_KEYS: [&str; 8] = [
     "*.toolkit.fluxcd.io/name*",
     "app",
     "app.kubernetes.io/*",
+    "argocd.argoproj.io/hook*",
     "argocd.argoproj.io/sync-*",
     "countersign*",
     "helm.sh/*",
@@ -62,7 +63,7 @@ fn acts_by_name(change: &ChangeView<'_>) -> bool {
     let name = type_name(&change.id);
     let mut annotations = members(change.before, "/metadata/annotations");
     let has_other_uses = match change.id.kind.as_str() {
-        "ServiceAccount" => annotations.next().is_some(),
+        "ServiceAccount" => annotations.any(|(key, _)| !is_about_origin(key)),
         _ => annotations.any(|(key, value)| key.ends_with("is-default-class") && value == "true"),
     };
     (NAMED_BY_USERS.contains(&name.as_str()) || SECRET_WRITERS.contains(&name.as_str()))
@@ -76,7 +77,11 @@ fn is_advertised(writer: &Value) -> bool {
     let all_metadata = walk(writer).filter_map(|part| part.get("metadata"));
     all_metadata
         .flat_map(|metadata| members(metadata, "/labels").chain(members(metadata, "/annotations")))
-        .any(|(key, _)| !ORIGIN_KEYS.iter().any(|pattern| glob(pattern, key)))
+        .any(|(key, _)| !is_about_origin(key))
+}
+
+fn is_about_origin(key: &str) -> bool {
+    ORIGIN_KEYS.iter().any(|pattern| glob(pattern, key))
 }
 
 /// The objects that give other namespaces a Secret with the same name as that of `gone`.

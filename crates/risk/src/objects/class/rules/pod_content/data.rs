@@ -1,5 +1,6 @@
 //! Rules for pods with persistent volumes: whether they still find their data, and can write it.
 
+use countersign_manifest::kustomization::is_within;
 use serde_json::Value;
 
 use super::{ContainerEdit, PodEdit};
@@ -46,6 +47,18 @@ fn locate<'a>(mounts: &[Mount<'a>], path: &str) -> Option<(&'a str, String)> {
     Some((mount.claim, format!("{}{rest}", mount.folder).trim_matches('/').to_owned()))
 }
 
+/// Whether a path is in a mount that outlives the pod, such as one of the host or of NFS.
+fn is_on_lasting_volume(pod: &Value, container: &Value, path: &str) -> bool {
+    let mounts = list(container, "/volumeMounts").iter();
+    let mount = mounts
+        .filter(|mount| is_within(path, text(mount, "/mountPath").trim_end_matches('/')))
+        .max_by_key(|mount| text(mount, "/mountPath").len());
+    list(pod, "/spec/volumes").iter().any(|volume| {
+        mount.is_some_and(|mount| mount.get("name") == volume.get("name"))
+            && volume.get("emptyDir").or(volume.get("ephemeral")).is_none()
+    })
+}
+
 /// The variables and options of a container that are set to a path, by name.
 fn path_settings(container: &Value) -> Vec<(&str, &str)> {
     let variables =
@@ -62,11 +75,12 @@ pub(super) fn check(context: &RuleContext<'_>, edit: &PodEdit<'_>, out: &mut Fin
             continue;
         }
         let new = mounts(context.after(), edit.after, container.after);
-        check_mounts(container, &old, &new, out);
+        check_mounts(edit.after, container, &old, &new, out);
     }
 }
 
 fn check_mounts(
+    pod: &Value,
     container: &ContainerEdit<'_>,
     old: &[Mount<'_>],
     new: &[Mount<'_>],
@@ -104,6 +118,11 @@ fn check_mounts(
                 let folder = if folder.is_empty() { "the root" } else { quote::name(&folder) };
                 format!(
                     "{path} is another directory of claim {claim} ({folder}), so its pods start without their data"
+                )
+            }
+            (_, None) if is_on_lasting_volume(pod, container.after, mount.path) => {
+                format!(
+                    "{path} is no longer on claim {claim}, and its new volume may lack the data"
                 )
             }
             (Some(moved), None) => {

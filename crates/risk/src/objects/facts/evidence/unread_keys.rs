@@ -1,0 +1,59 @@
+//! Evidence that the keys which a SealedSecret or ExternalSecret drops have no reader left.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::document::effect::Edge;
+use serde_json::Value;
+
+use super::{Evidence, written_secrets};
+use crate::objects::assessment::ChangeView;
+use crate::objects::facts::graph::{Graph, Node, Side};
+use crate::objects::facts::{references, required_lists};
+use crate::objects::object_fields::{has_text, list, members, text};
+
+pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let kept = written_keys(change.after)?;
+    let lost = &written_keys(change.before)? - &kept;
+    if lost.is_empty() {
+        return None;
+    }
+    let secret = written_secrets(graph, graph.node(&change.id)?, Side::Before).pop()?;
+    graph.request(|lists| required_lists::mentions(lists, &secret.name));
+    let names_any =
+        |object: &Value, keys: &BTreeSet<&str>| has_text(object, &|text| keys.contains(text));
+    let readers: Vec<(&Node<'_>, &Value)> = graph
+        .nodes
+        .iter()
+        .filter(|node| *node.id != change.id)
+        .filter_map(|node| Some((node, node.after?)))
+        .filter(|(node, _)| node.id.namespace == secret.namespace || node.id.kind != change.id.kind)
+        .filter(|(_, object)| has_text(object, &|text| text == secret.name))
+        .collect();
+    // A reader that names no key takes all of them, or those that its program knows.
+    let is_served = |(node, object): &(&Node<'_>, &Value)| {
+        let mut links = references::extract(node.id, object).into_iter();
+        let takes_all =
+            links.any(|link| link.to == references::key(&secret) && link.part.is_empty());
+        !takes_all && names_any(object, &kept) && !names_any(object, &lost)
+    };
+    let (witness, _) = readers.first().filter(|_| readers.iter().all(is_served))?;
+    Some(Evidence::KeysUnread.edge(&change.id, witness.id))
+}
+
+/// `None` for other kinds, and if a template makes other keys of them.
+fn written_keys(writer: &Value) -> Option<BTreeSet<&str>> {
+    let templates =
+        ["/spec/template/data", "/spec/target/template/data", "/spec/target/template/templateFrom"];
+    if templates.iter().any(|at| writer.pointer(at).is_some_and(|template| !template.is_null())) {
+        return None;
+    }
+    match text(writer, "/kind") {
+        "SealedSecret" => {
+            Some(members(writer, "/spec/encryptedData").map(|(key, _)| key).collect())
+        }
+        "ExternalSecret" => {
+            Some(list(writer, "/spec/data").iter().map(|entry| text(entry, "/secretKey")).collect())
+        }
+        _ => None,
+    }
+}
