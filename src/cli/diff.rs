@@ -367,7 +367,9 @@ fn compare(
 ) -> Result<Diff, WorkflowError> {
     let mut discovered = match rules.is_project() {
         true => None,
-        false => Some(targets::discover_for_change(checkout, range, rules, session)?),
+        false => {
+            Some(targets::discover_for_change(checkout, range, rules, &mut session.workflow())?)
+        }
     };
     rules.confirm_commands(checkout, Some(range), &mut session.workflow())?;
     loop {
@@ -375,7 +377,7 @@ fn compare(
         let mut diff =
             TreeComparer::new(checkout.tree(), rules, &workflow)?.compare(range, &mut workflow)?;
         if let Some(discovered) = &mut discovered
-            && discovered.use_test_values(&diff, rules, session)?
+            && discovered.use_test_values(&diff, rules, &mut workflow)?
         {
             continue;
         }
@@ -416,13 +418,20 @@ fn run_history(
     let checkout = Checkout::open(&session.workflow())?;
     let tip = checkout.resolve(&args.first.clone().unwrap_or_default().to_string_lossy())?;
     if !rules.is_project() {
-        targets::discover_at(&checkout, &tip, &mut rules, session)?;
+        targets::discover_at(&checkout, &tip, &mut rules, &mut session.workflow())?;
     }
     rules.confirm_commands(&checkout, None, &mut session.workflow())?;
     let not_deployed = targets::not_deployed_at(&checkout, &tip, &rules)?;
     loop {
-        let history =
-            judge_history(&checkout, &tip, count, &rules, &not_deployed, &mut session.workflow())?;
+        let history = judge_history(
+            &checkout,
+            &tip,
+            count,
+            &rules,
+            &not_deployed,
+            targets::rules_for_change,
+            &mut session.workflow(),
+        )?;
         if !is_download_wanted(&history.missing_downloads, &history.withheld_downloads, session)? {
             history::print(&history, session);
             return Ok(Code::Ok);

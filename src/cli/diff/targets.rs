@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::ReadState;
+use countersign_commands::Session;
 use countersign_commands::diff::{Checkout, Diff, Range, Rules};
 use countersign_commands::targets::gitops::survey_tree;
 use countersign_core::document::ids::Label;
@@ -19,7 +20,6 @@ use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_setup::init::default_not_deployed;
 use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
-use countersign_terminal::session::Session;
 use serde_json::json;
 
 /// The targets of one side of a change.
@@ -48,7 +48,7 @@ impl Discovered {
         &mut self,
         diff: &Diff,
         rules: &mut Rules,
-        session: &mut Session<'_, '_>,
+        session: &mut Session<'_>,
     ) -> Result<bool, WorkflowError> {
         let known = self.notes.len();
         for plan in diff.drafts.iter().map(|draft| draft.plan.document()) {
@@ -122,7 +122,7 @@ pub(super) fn discover_for_change(
     checkout: &Checkout,
     range: &Range,
     rules: &mut Rules,
-    session: &mut Session<'_, '_>,
+    session: &mut Session<'_>,
 ) -> Result<Discovered, WorkflowError> {
     let differences = checkout.tree().repository().differences(&range.before, &range.after)?;
     let changed: Vec<String> =
@@ -130,8 +130,9 @@ pub(super) fn discover_for_change(
     let Side { files, discovery, mut config } =
         Side::discover(checkout, &range.after, &changed, rules, session)?;
 
-    let deleted = differences.iter().filter(|difference| difference.after.is_none());
-    let mut orphans: Vec<String> = deleted.map(|difference| difference.path.clone()).collect();
+    // A target also goes unseen if its only manifest is broken or emptied.
+    let old_files = differences.iter().filter(|difference| difference.before.is_some());
+    let mut orphans: Vec<String> = old_files.map(|difference| difference.path.clone()).collect();
     orphans.retain(|path| may_be_deployed(path) && !discovery.reaches(path, &files));
     let mut unbuilt = BTreeMap::new();
     for path in &changed {
@@ -153,7 +154,13 @@ pub(super) fn discover_for_change(
         }
     }
     if !orphans.is_empty() {
-        let mut before = Side::discover(checkout, &range.before, &changed, rules, session)?.config;
+        let Side { discovery: earlier, config: mut before, .. } =
+            Side::discover(checkout, &range.before, &changed, rules, session)?;
+        // If the change repairs an entry point, its files only seemed to stand alone before.
+        orphans.retain(|path| {
+            let unbuilt = earlier.unbuilt_entry_point_of(path);
+            !unbuilt.is_some_and(|old| entry_points(&config).any(|path| *path == old.entry.path))
+        });
         let mut broken = orphans.iter().filter_map(|path| discovery.unbuilt_entry_point_of(path));
         if broken.any(|found| entry_points(&before).any(|path| *path == found.entry.path)) {
             // What the broken entry point deploys only seems to stand alone now.
@@ -179,6 +186,18 @@ pub(super) fn discover_for_change(
         .survey_error
         .map(|error| error.because("it is needed to follow the applications of Flux or Argo CD"));
     Ok(Discovered { files, config, failure, notes: Vec::new(), unbuilt })
+}
+
+/// The rules by which `diff` reviews one change of a history; `None` if its targets cannot be found.
+pub(super) fn rules_for_change(
+    checkout: &Checkout,
+    range: &Range,
+    rules: &Rules,
+    session: &mut Session<'_>,
+) -> Option<Rules> {
+    let mut own = rules.clone();
+    let discovered = discover_for_change(checkout, range, &mut own, session).ok()?;
+    discovered.failure.is_none().then_some(own)
 }
 
 /// Takes the files that `init` would list as not deployed out of those that were not understood.
@@ -221,7 +240,7 @@ pub(super) fn discover_at(
     checkout: &Checkout,
     commit: &ObjectId,
     rules: &mut Rules,
-    session: &mut Session<'_, '_>,
+    session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     let Side { discovery, config, .. } = Side::discover(checkout, commit, &[], rules, session)?;
     discovery.survey_error.map_or_else(|| rules.use_targets(config, session), Err)
@@ -233,14 +252,14 @@ impl Side {
         tree: &ObjectId,
         changed: &[String],
         rules: &Rules,
-        session: &mut Session<'_, '_>,
+        session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
         session.progress("looking for what is deployed");
         let files = RepositoryFiles::of_tree(checkout.tree().repository(), tree, "")?;
         // With `--render`, only the root modules are of interest.
         let mut survey = || match rules.has_typed_command() {
             true => Ok(Default::default()),
-            false => survey_tree(checkout.tree(), tree, &mut session.workflow()),
+            false => survey_tree(checkout.tree(), tree, session),
         };
         let discovery = Discovery::of_repository(&files, changed, &mut survey)?;
         let default =

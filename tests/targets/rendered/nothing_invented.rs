@@ -291,3 +291,81 @@ fn a_secret_that_a_hook_is_named_after_is_not_missing() {
         spec: {template: {spec: {restartPolicy: Never, containers: [{name: main, image: keys}]}}}\n");
     assert!(!review(&team, "true").contains("missing_reference"));
 }
+
+#[test]
+fn an_application_beside_its_objects_deploys_them_once() {
+    let plain = SIZE.replace("{{ .Values.size }}", "small");
+    let picking = application("path: web, directory: {exclude: app.yaml}");
+    let whole = application("path: web");
+    for files in [
+        &[("web/app.yaml", picking.as_str()), ("web/size.yaml", &plain)][..],
+        &[
+            ("web/app.yaml", &whole),
+            ("web/Chart.yaml", CHART),
+            ("web/values.yaml", "size: small\n"),
+            ("web/templates/web.yaml", SIZE),
+        ],
+    ] {
+        let text = review(&without_project(files), "sed -i s/small/large/ web/*.yaml");
+        assert!(
+            text.contains("ConfigMap shop/web") && text.contains("Plan: 1 to change"),
+            "{text}"
+        );
+    }
+}
+
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\n\
+    spec: {interval: 1h, chart: {spec: {chart: web, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts}}}}\n";
+const CHARTS: &str = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: HelmRepository\n\
+    metadata: {name: charts, namespace: shop}\nspec: {url: 'https://charts.example'}\n";
+
+#[test]
+fn a_flux_instance_names_the_root() {
+    let instance = "apiVersion: fluxcd.controlplane.io/v1\nkind: FluxInstance\nmetadata: {name: flux, namespace: flux-system}\n\
+        spec: {sync: {kind: GitRepository, url: 'https://git.example/shop', ref: refs/heads/main, path: live}}\n";
+    let team = without_project(&[
+        ("live/flux/instance.yaml", instance),
+        ("live/apps/web.yaml", RELEASE),
+        ("live/sources/charts.yaml", CHARTS),
+    ]);
+    let text = review(&team, "sed -i s/1.0.0/1.1.0/ live/apps/web.yaml");
+    assert!(text.contains("Not downloaded: https://charts.example"), "{text}");
+}
+
+#[test]
+fn deleting_a_duplicate_repairs_the_entry_point_and_deletes_no_object() {
+    let team = without_project(&[
+        ("live/web.yaml", RELEASE),
+        ("live/charts.yaml", CHARTS),
+        ("live/claim.yaml", CLAIM),
+        ("live/copy.yaml", CLAIM),
+    ]);
+    let text = review(&team, "rm live/copy.yaml");
+    assert!(text.contains("Repairs the build") && !text.contains("DATA-LOSS"), "{text}");
+}
+
+#[test]
+fn a_syntax_error_in_the_only_manifest_has_the_line_of_its_file() {
+    let two = format!("{}---\n{}", config_map("a"), config_map("b"));
+    for (setting, place) in [("namePrefix: x-", "app/two.yaml:10"), ("", "app/two.yaml: line 10")] {
+        let overlay = format!("resources: [two.yaml]\n{setting}\n");
+        let team = without_project(&[("app/kustomization.yaml", &overlay), ("app/two.yaml", &two)]);
+        let (code, text) = team.run(&with_programs("echo 'a: b: c' >>app/two.yaml; cs -q diff"));
+        assert!(code != 0 && text.contains(place), "{text}");
+    }
+}
+
+#[test]
+fn an_alarm_in_a_history_has_the_targets_of_its_commit() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: web")),
+        ("web/Chart.yaml", CHART),
+        ("web/templates/web.yaml", SIZE),
+        (
+            "web/templates/claim.yaml",
+            "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: uploads}\n",
+        ),
+    ]);
+    team.ok("rm web/templates/claim.yaml; save; rm -r root; save");
+    team.says(&with_programs("cs -q diff --history 2"), 0, "PersistentVolumeClaim shop/uploads");
+}

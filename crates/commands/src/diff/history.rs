@@ -12,7 +12,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{ChangeContext, ChangeReview, Lead};
 
 use super::range::short_id;
-use super::{Checkout, Diff, Draft, Rules, TreeComparer, image_tags};
+use super::{Checkout, Diff, Draft, Range, Rules, TreeComparer, image_tags};
 use crate::Session;
 use crate::session::masker;
 
@@ -20,6 +20,9 @@ use crate::session::masker;
 const COMMITS_PER_BATCH: usize = 25;
 /// Progress is reported once for this many commits, because each report is a line in a log.
 const COMMITS_PER_REPORT: usize = 10;
+
+/// Gives rules the targets that are found for one change, where no project declares any.
+type Rediscover = fn(&Checkout, &Range, &Rules, &mut Session<'_>) -> Option<Rules>;
 
 /// The verdicts on the latest commits of a branch.
 #[derive(Debug, Default)]
@@ -98,6 +101,10 @@ impl CommitVerdict {
         }
     }
 
+    fn is_alarm(&self) -> bool {
+        self.is_denied || self.lead.as_ref().is_some_and(|lead| lead.is_dangerous)
+    }
+
     /// The first digits of its id.
     pub fn short_id(&self) -> &str {
         short_id(&self.step.id)
@@ -140,6 +147,7 @@ pub fn judge_history(
     count: usize,
     rules: &Rules,
     not_deployed: &Exclude,
+    rediscover: Rediscover,
     session: &mut Session<'_>,
 ) -> Result<History, WorkflowError> {
     let steps = checkout.tree().repository().branch_steps(tip, count)?;
@@ -160,20 +168,41 @@ pub fn judge_history(
             history.is_cut_short = true;
             break;
         };
-        let mut diff = comparer
-            .compare(&range, &mut silent)
-            .map_err(|error| error.because(format!("in {}", range.description)))?;
-        diff.paths.retain(|path, state| {
-            *state != ReadState::NotUnderstood || !not_deployed.matches(path, false)
-        });
+        let mut diff = compare(&mut comparer, &range, not_deployed, &mut silent)?;
+        let mut verdict = CommitVerdict::new(step, &diff, &terms, rules, &masker);
+        // The targets of the tip may not fit an old commit. A search for each would be too slow.
+        if verdict.is_alarm()
+            && !rules.is_project()
+            && let Some(own) = rediscover(checkout, &range, rules, &mut silent)
+            && own.config().environments != rules.config().environments
+        {
+            let mut comparer = TreeComparer::new(checkout.tree(), &own, &silent)?;
+            diff = compare(&mut comparer, &range, not_deployed, &mut silent)?;
+            verdict = CommitVerdict::new(verdict.step, &diff, &terms, &own, &masker);
+        }
         history.examined += 1;
         history.missing_downloads.append(&mut diff.missing_downloads);
         history.withheld_downloads.append(&mut diff.withheld_downloads);
         if !diff.is_empty() {
-            history.commits.push(CommitVerdict::new(step, &diff, &terms, rules, &masker));
+            history.commits.push(verdict);
         } else if diff.has_unknown_effect() {
-            history.not_understood.push(step.id);
+            history.not_understood.push(verdict.step.id);
         }
     }
     Ok(history)
+}
+
+fn compare(
+    comparer: &mut TreeComparer<'_>,
+    range: &Range,
+    not_deployed: &Exclude,
+    session: &mut Session<'_>,
+) -> Result<Diff, WorkflowError> {
+    let mut diff = comparer
+        .compare(range, session)
+        .map_err(|error| error.because(format!("in {}", range.description)))?;
+    diff.paths.retain(|path, state| {
+        *state != ReadState::NotUnderstood || !not_deployed.matches(path, false)
+    });
+    Ok(diff)
 }

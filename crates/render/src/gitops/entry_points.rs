@@ -13,19 +13,15 @@ use countersign_project::git::ObjectId;
 use super::RenderError;
 use super::application::Kind;
 use super::cache::Memo;
+use super::candidates::Candidate;
 use super::discover::{Deployment, EntryPoint, Node};
 use super::download::address;
 use super::engine::Engine;
 use super::failure::Built;
-use super::inputs::Inputs;
-use super::kustomize::Place;
 use super::outline::Depth;
-use super::output::parse_documents;
 use super::reads::Reads;
 use super::tree::{Tree, join, locate, relative};
-use super::unknown::declares_applications;
 use super::value::Fields;
-use crate::discovery::environment::environment_in;
 use crate::discovery::repository::ancestors_and_root;
 
 /// An entry point, with the result of building it without downloads.
@@ -81,13 +77,6 @@ pub struct Survey {
     /// Whether an application deploys files of this repository. If none does, the entry points are
     /// mere packages, and do not tell what else is deployed.
     pub deploys_own_files: bool,
-}
-
-/// A folder that has applications.
-struct Candidate {
-    controller: Renderer,
-    /// If another entry point reads all of these files, it deploys the folder.
-    marks: BTreeSet<String>,
 }
 
 impl Deployment {
@@ -328,75 +317,6 @@ impl Engine {
         helm.map(|helm| EntryPoint { controller, path: path.clone(), namespace: None, helm })
             .collect()
     }
-
-    /// The files of the project that declare applications, with their controllers.
-    fn declarations<'t>(&self, tree: &'t Tree) -> Built<BTreeMap<&'t String, Renderer>> {
-        let files = tree.own_files().filter(|(path, _)| {
-            path.starts_with(&self.setup.prefix)
-                && object::is_manifest_name(path)
-                && !self.is_plan_file(path)
-                && !path.split('/').any(|name| name.starts_with('.'))
-        });
-        self.load(files.clone().map(|(_, blob)| blob))?;
-        let (mut found, mut releases) = (BTreeMap::new(), BTreeMap::new());
-        for (path, bytes) in files.filter_map(|(path, blob)| Some((path, blob.loaded()?))) {
-            let text = String::from_utf8_lossy(bytes);
-            if text.contains("argoproj.io/v1alpha1") && declares_applications(bytes) {
-                found.insert(path, Renderer::Argocd);
-            } else if ["kustomize.toolkit.", "fluxcd.controlplane.io/"]
-                .iter()
-                .any(|group| text.contains(group))
-                && declares_applications(bytes)
-            {
-                found.insert(path, Renderer::Flux);
-            } else if text.contains("apiVersion: helm.toolkit.fluxcd.io/") {
-                releases.insert(path, Renderer::Flux);
-            }
-        }
-        Ok(if found.is_empty() { releases } else { found })
-    }
-
-    /// The charts, outermost kustomizations and plain folders that have applications.
-    fn candidates(&self, tree: &Tree) -> Built<BTreeMap<String, Candidate>> {
-        let mut reads = BTreeMap::new();
-        for (path, _) in tree.own_files().filter(|(path, _)| path.starts_with(&self.setup.prefix)) {
-            let ((folder, name), mut inputs) = (split(path), Inputs::default());
-            if object::is_kustomization_name(name) {
-                self.record_listed(Place { tree, folder }, &mut inputs);
-                reads.insert(path, inputs.paths);
-            }
-        }
-        let included =
-            reads.iter().flat_map(|(own, paths)| paths.iter().filter(move |one| one != own));
-        let included: BTreeSet<&String> = included.collect();
-        let mut found = BTreeMap::new();
-        for (file, controller) in self.declarations(tree)? {
-            let charts = ancestors_and_root(file).map(|folder| join(folder, "Chart.yaml"));
-            let outermost =
-                reads.iter().filter(|(own, all)| all.contains(file) && !included.contains(*own));
-            let mut marks: Vec<String> = outermost.map(|(own, _)| (*own).clone()).collect();
-            let chart = charts.filter(|chart| tree.contains(chart)).last();
-            // Helm renders no manifest that lies beside Chart.yaml, so that makes no chart an entry point.
-            let is_stray = chart.as_ref().is_some_and(|chart| split(chart).0 == split(file).0)
-                && !split(file).1.contains("values");
-            marks.extend(chart.filter(|_| !is_stray));
-            if marks.is_empty() && !is_stray && tree.kustomization(split(file).0).is_none() {
-                marks.push(file.clone());
-            }
-            for mark in marks {
-                // `flux bootstrap` puts its own files into a subfolder of the entry point.
-                let folder = split(&mark).0;
-                let folder = if tree.contains(&join(folder, "gotk-sync.yaml")) {
-                    split(folder).0
-                } else {
-                    folder
-                };
-                let new = Candidate { controller, marks: BTreeSet::new() };
-                found.entry(folder.to_owned()).or_insert(new).marks.insert(mark);
-            }
-        }
-        Ok(separate_alternatives(found, tree))
-    }
 }
 
 /// Whether a directory is for old or sample files. A root there does not take the place of the one that it
@@ -404,41 +324,6 @@ impl Engine {
 fn is_archive(folder: &str) -> bool {
     const NAMES: [&str; 6] = ["archive", "archived", "deprecated", "docs", "examples", "old"];
     folder.split('/').any(|name| NAMES.contains(&name.trim_start_matches('_')))
-}
-
-/// Gives each alternative in a folder a candidate of its own, in place of the folder's.
-fn separate_alternatives(
-    folders: BTreeMap<String, Candidate>,
-    tree: &Tree,
-) -> BTreeMap<String, Candidate> {
-    let mut candidates = BTreeMap::new();
-    for (folder, candidate) in folders {
-        let controller = candidate.controller;
-        if controller == Renderer::Argocd && are_alternatives(&candidate.marks, tree) {
-            for file in candidate.marks {
-                candidates.insert(file.clone(), Candidate { controller, marks: [file].into() });
-            }
-        } else {
-            candidates.insert(folder, candidate);
-        }
-    }
-    candidates
-}
-
-/// Whether files such as `apps-prod.yaml` and `apps-test.yaml` all declare one application, so that no
-/// cluster can have two of them. Without an environment in a name, that is more likely a mistake.
-fn are_alternatives(files: &BTreeSet<String>, tree: &Tree) -> bool {
-    if files.len() < 2 || files.iter().all(|file| environment_in(split(file).1).is_none()) {
-        return false;
-    }
-    let declared = files.iter().map(|file| applications_in(file, tree).unwrap_or_default());
-    declared.reduce(|common, own| &common & &own).is_some_and(|common| !common.is_empty())
-}
-
-fn applications_in(file: &str, tree: &Tree) -> Option<BTreeSet<[String; 3]>> {
-    let objects = parse_documents(file, tree.files.get(file)?.loaded()?).ok()?;
-    let applications = objects.iter().filter(|object| Kind::of(&object.value).is_some());
-    Some(applications.map(|object| object.value.identity().map(str::to_owned)).collect())
 }
 
 fn summarize(entry: EntryPoint, deployment: &Deployment) -> ProposedEntryPoint {

@@ -10,6 +10,7 @@
 mod application;
 mod argocd;
 mod cache;
+mod candidates;
 mod capabilities;
 mod context;
 mod discover;

@@ -77,6 +77,11 @@ impl SourceFile {
         (self.path.clone(), only(added).map_or(0, |(_, number)| number))
     }
 
+    fn syntax_error(&self) -> Option<Place> {
+        let problems = read::documents(&self.after, &Limits::default()).err()?;
+        Some((self.path.clone(), problems.last()?.line))
+    }
+
     /// The line that repeats a key, as after a lost `---`, if the message is about that key.
     fn repeated_key(&self, message: &str) -> Option<Place> {
         let overridden = self.documents().iter().flat_map(|document| &document.overridden);
@@ -229,6 +234,10 @@ impl<'o> Sources<'o> {
         }
         let longest = files.iter().filter_map(|file| file.named_length(message)).max()?;
         let file = only(files.iter().filter(|file| file.named_length(message) == Some(longest)))?;
+        // Kustomize counts the lines of the document, and not those of its file.
+        if message.contains("MalformedYAMLError") && file.after.contains("\n---") {
+            return Some(file.syntax_error().unwrap_or_else(|| file.place_of_edit()));
+        }
         let after_name = format!("{}:", split(&file.path).1);
         let line = number_after(message, &after_name).or_else(|| number_after(message, "line "));
         Some(line.map_or_else(|| file.place_of_edit(), |line| (file.path.clone(), line)))

@@ -34,6 +34,11 @@ pub(super) fn arrange(edits: &[Edit], detail: Detail) -> Vec<FileDiff> {
     diffs.into_iter().map(|diff| shorten(diff, detail)).collect()
 }
 
+/// A file that moves counts once.
+pub(super) fn count_files(edits: &[Edit]) -> usize {
+    edits.len() - find_moves(edits).len()
+}
+
 /// Whether a diff has no note, as it has for a hidden value, an excerpt or a symlink.
 fn is_literal(diff: &FileDiff) -> bool {
     diff.lines.iter().all(|line| line.is_header() || matches!(line, DiffLine::Text(..)))

@@ -96,16 +96,19 @@ pub(crate) fn headline(
     }
 
     // Who signs has to accept all that counts as new, and so gets its alarm.
-    if errors.is_empty() && !context.shows_sources {
+    if !context.shows_sources {
         let one_sided = plans_where(plans, |plan| plan.lacks_old_side);
-        let (seem_new, compared): (Vec<&Entry<'_>>, Vec<_>) = entries.iter().partition(|entry| {
-            entry.first.description.verb == Verb::Create && entry.plans.is_subset(&one_sided)
-        });
+        let (mut seem_new, compared): (Vec<&Entry<'_>>, Vec<_>) =
+            entries.iter().partition(|entry| {
+                entry.first.description.verb == Verb::Create && entry.plans.is_subset(&one_sided)
+            });
         let has_uncompared = !seem_new.is_empty() || plans.iter().any(|plan| plan.uncompared > 0);
-        if has_uncompared && count_dangerous(&compared) == 0 {
+        if errors.is_empty() && has_uncompared && count_dangerous(&compared) == 0 {
             let line = not_compared(plans, &seem_new, &compared, places);
             return Headline { line, ..Headline::default() };
         }
+        // Beside an error, they would be counted as changes.
+        seem_new.retain(|entry| errors.is_empty() || entry.first.is_refused);
         entries = [compared, seem_new].concat();
     }
 
@@ -433,7 +436,7 @@ fn unrendered_edits(
             .extend([only.path.as_str(), split(&only.path).1].map(|name| vec![Span::name(name)]));
     }
     let fitting = candidates.into_iter().map(sentence).find(|line| width(line) <= MAX_COLUMNS);
-    let count = labels::count(edits.len() as u64, "source file");
+    let count = labels::count(super::file_diffs::count_files(edits) as u64, "source file");
     Some(fitting.unwrap_or_else(|| sentence(vec![Span::text(count)])))
 }
 

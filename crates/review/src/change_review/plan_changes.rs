@@ -75,6 +75,9 @@ impl<'p> PlanChanges<'p> {
             None => parallel::map(&items, |item| describer.describe(item)),
         };
         let mut objects = renames::pair(objects.into_iter().flatten().collect(), &describer);
+        if uncompared > 0 {
+            unread::fold_bodies(&mut objects);
+        }
         let is_draft_of_target = page.draft.is_some_and(|source| source != DraftOf::Input);
         if is_draft_of_target {
             objects.retain(|object| !is_only_text(&object.description, effect));

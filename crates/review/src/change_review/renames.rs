@@ -8,6 +8,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, Pointer, ResourceId};
 use countersign_manifest::document::effect::{Change, Class, Step};
 use countersign_manifest::document::json::walk_with_pointers;
+use countersign_manifest::image::Image;
 use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
@@ -108,7 +109,7 @@ fn values_of(change: &Change) -> Option<BTreeMap<Pointer, &Value>> {
 /// The image without its registry and tag, the chart or the workload that a field names.
 fn subject_in<'v>(path: &Pointer, value: &'v Value) -> Option<&'v str> {
     let is_subject = SUBJECT_FIELDS.iter().any(|end| path.as_str().ends_with(end));
-    value.as_str().filter(|_| is_subject)?.rsplit('/').next()?.split([':', '@']).next()
+    value.as_str().filter(|_| is_subject).map(|text| Image::parse(text).program())
 }
 
 struct Renaming<'r> {

@@ -5,7 +5,9 @@ use countersign_manifest::document::build_gap::{BuildGap, GapCause, explain_reas
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 
+use super::noise::Omission;
 use super::object::Risk;
+use super::object::{ObjectChange, Part};
 use super::plan_changes::PlanChanges;
 use super::{ChangeContext, group_by};
 use crate::built::Story;
@@ -160,6 +162,16 @@ pub(super) fn take_uncompared(
         });
     }
     count - items.len()
+}
+
+/// Leaves only the danger of each object that may not be new. Their bodies would bury the edit.
+pub(super) fn fold_bodies(objects: &mut [ObjectChange]) {
+    for ObjectChange { description, omitted, .. } in objects {
+        if description.verb == Verb::Create && !description.is_file {
+            description.parts.retain(|part| !matches!(part, Part::Field(_)));
+            omitted.insert(Omission::Body, 1);
+        }
+    }
 }
 
 /// Says that objects may seem new only because the old side was not rendered.

@@ -83,7 +83,17 @@ fn full_name(entry: &EntryPoint) -> String {
     match values.and_then(|(_, rest)| rest.split('.').next()) {
         Some(variant) => format!("{}/{variant}", entry.path),
         None if entry.path.is_project() => "cluster".to_owned(),
-        None => entry.path.as_str().trim_end_matches(".yaml").trim_end_matches(".yml").to_owned(),
+        None => without_file_ending(entry.path.as_str()).to_owned(),
+    }
+}
+
+/// `apps-prod` for `apps-prod.yaml`, and `web` for `web/app.yaml`.
+fn without_file_ending(path: &str) -> &str {
+    match path.strip_suffix(".yaml").or(path.strip_suffix(".yml")) {
+        Some(stem) => {
+            stem.strip_suffix("/app").or(stem.strip_suffix("/application")).unwrap_or(stem)
+        }
+        None => path,
     }
 }
 

@@ -1,0 +1,197 @@
+//! Finds the folders and files that may be entry points, without building any.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::object;
+use serde_json::Value;
+
+use super::application::Kind;
+use super::engine::Engine;
+use super::failure::Built;
+use super::flux::instance::Root;
+use super::inputs::Inputs;
+use super::kustomize::Place;
+use super::output::parse_documents;
+use super::tree::{Tree, join, locate};
+use super::unknown::declares_applications;
+use super::value::Fields;
+use crate::discovery::environment::environment_in;
+use crate::discovery::repository::ancestors_and_root;
+
+/// A folder or file that has applications.
+pub(super) struct Candidate {
+    pub(super) controller: Renderer,
+    /// If another entry point reads all of these files, it deploys the folder.
+    pub(super) marks: BTreeSet<String>,
+}
+
+impl Engine {
+    /// The files of the project that declare applications, with their controllers.
+    fn declarations<'t>(&self, tree: &'t Tree) -> Built<BTreeMap<&'t String, Renderer>> {
+        let files = tree.own_files().filter(|(path, _)| {
+            path.starts_with(&self.setup.prefix)
+                && object::is_manifest_name(path)
+                && !self.is_plan_file(path)
+                && !path.split('/').any(|name| name.starts_with('.'))
+        });
+        self.load(files.clone().map(|(_, blob)| blob))?;
+        let (mut found, mut releases) = (BTreeMap::new(), BTreeMap::new());
+        for (path, bytes) in files.filter_map(|(path, blob)| Some((path, blob.loaded()?))) {
+            let text = String::from_utf8_lossy(bytes);
+            if text.contains("argoproj.io/v1alpha1") && declares_applications(bytes) {
+                found.insert(path, Renderer::Argocd);
+            } else if ["kustomize.toolkit.", "fluxcd.controlplane.io/"]
+                .iter()
+                .any(|group| text.contains(group))
+                && declares_applications(bytes)
+            {
+                found.insert(path, Renderer::Flux);
+            } else if text.contains("apiVersion: helm.toolkit.fluxcd.io/") {
+                releases.insert(path, Renderer::Flux);
+            }
+        }
+        Ok(if found.is_empty() { releases } else { found })
+    }
+
+    /// The charts, outermost kustomizations and plain folders that have applications.
+    pub(super) fn candidates(&self, tree: &Tree) -> Built<BTreeMap<String, Candidate>> {
+        let mut reads = BTreeMap::new();
+        for (path, _) in tree.own_files().filter(|(path, _)| path.starts_with(&self.setup.prefix)) {
+            let ((folder, name), mut inputs) = (split(path), Inputs::default());
+            if object::is_kustomization_name(name) {
+                self.record_listed(Place { tree, folder }, &mut inputs);
+                reads.insert(path, inputs.paths);
+            }
+        }
+        let included =
+            reads.iter().flat_map(|(own, paths)| paths.iter().filter(move |one| one != own));
+        let included: BTreeSet<&String> = included.collect();
+        let mut found = BTreeMap::new();
+        let declarations = self.declarations(tree)?;
+        let instance_roots = instance_roots(tree);
+        for (file, controller) in declarations {
+            let charts = ancestors_and_root(file).map(|folder| join(folder, "Chart.yaml"));
+            let outermost =
+                reads.iter().filter(|(own, all)| all.contains(file) && !included.contains(*own));
+            let mut marks: Vec<String> = outermost.map(|(own, _)| (*own).clone()).collect();
+            let chart = charts.filter(|chart| tree.contains(chart)).last();
+            // Helm renders no manifest that lies beside Chart.yaml, so that makes no chart an entry point.
+            let is_stray = chart.as_ref().is_some_and(|chart| split(chart).0 == split(file).0)
+                && !split(file).1.contains("values");
+            marks.extend(chart.filter(|_| !is_stray));
+            let is_in_plain_folder = !is_stray && tree.kustomization(split(file).0).is_none();
+            if marks.is_empty() && is_in_plain_folder {
+                marks.push(file.clone());
+            } else if marks.is_empty() && deploys_own_folder(file, tree) {
+                found.insert(file.clone(), Candidate { controller, marks: [file.clone()].into() });
+            }
+            for mark in marks {
+                let folder = root_above(split(&mark).0, &instance_roots, tree);
+                let new = Candidate { controller, marks: BTreeSet::new() };
+                found.entry(folder.to_owned()).or_insert(new).marks.insert(mark);
+            }
+        }
+        Ok(separate_files(found, tree))
+    }
+}
+
+/// The folders that a FluxInstance inside them makes the root of its cluster.
+fn instance_roots(tree: &Tree) -> BTreeSet<String> {
+    let mut roots = BTreeSet::new();
+    for (file, blob) in tree.own_files() {
+        let text = String::from_utf8_lossy(blob.loaded().unwrap_or_default());
+        if !text.contains("\nkind: FluxInstance") {
+            continue;
+        }
+        let objects = objects_in(file, tree);
+        let folders = objects.iter().filter_map(|instance| Root::of(instance, "")?.folder());
+        roots.extend(folders.filter(|folder| !folder.is_empty() && is_within(file, folder)));
+    }
+    roots
+}
+
+/// The folder that Flux is known to start from to reach this one, or else this one.
+fn root_above<'f>(folder: &'f str, instance_roots: &'f BTreeSet<String>, tree: &Tree) -> &'f str {
+    // `flux bootstrap` puts its own files into a subfolder of the entry point.
+    if tree.contains(&join(folder, "gotk-sync.yaml")) {
+        return split(folder).0;
+    }
+    instance_roots.iter().rfind(|root| is_within(folder, root)).map_or(folder, String::as_str)
+}
+
+/// Where no cluster gets a folder as a whole, gives each of its files a candidate instead.
+fn separate_files(
+    folders: BTreeMap<String, Candidate>,
+    tree: &Tree,
+) -> BTreeMap<String, Candidate> {
+    let mut candidates = BTreeMap::new();
+    for (folder, candidate) in folders {
+        let controller = candidate.controller;
+        if controller == Renderer::Argocd
+            && (are_alternatives(&candidate.marks, tree)
+                || lie_beside_their_objects(&candidate.marks, &folder, tree))
+        {
+            for file in candidate.marks {
+                candidates.insert(file.clone(), Candidate { controller, marks: [file].into() });
+            }
+        } else {
+            candidates.insert(folder, candidate);
+        }
+    }
+    candidates
+}
+
+/// Whether files such as `apps-prod.yaml` and `apps-test.yaml` all declare one application, so that no
+/// cluster can have two of them. Without an environment in a name, that is more likely a mistake.
+fn are_alternatives(files: &BTreeSet<String>, tree: &Tree) -> bool {
+    if files.len() < 2 || files.iter().all(|file| environment_in(split(file).1).is_none()) {
+        return false;
+    }
+    let declared = files.iter().map(|file| applications_in(file, tree));
+    declared.reduce(|common, own| &common & &own).is_some_and(|common| !common.is_empty())
+}
+
+/// Whether an Application in these files picks other manifests of their folder, and deploys them to
+/// its own destination.
+fn lie_beside_their_objects(files: &BTreeSet<String>, folder: &str, tree: &Tree) -> bool {
+    let mut others = tree.entries(folder).map(|(file, _)| file).filter(|file| {
+        split(file).0 == folder && object::is_manifest_name(file) && !files.contains(*file)
+    });
+    let picks_files = |file: &String| {
+        let mut sources = sources_of_own_folder(file, tree).into_iter();
+        sources.any(|source| source.has("directory/include") || source.has("directory/exclude"))
+    };
+    others.next().is_some() && files.iter().any(picks_files)
+}
+
+fn deploys_own_folder(file: &str, tree: &Tree) -> bool {
+    !sources_of_own_folder(file, tree).is_empty()
+}
+
+/// The sources of the Applications in a file that name the folder of that file.
+fn sources_of_own_folder(file: &str, tree: &Tree) -> Vec<Value> {
+    let objects = objects_in(file, tree);
+    let applications = objects.iter().filter(|object| Kind::of(object) == Some(Kind::Application));
+    let sources = applications
+        .flat_map(|object| object.list("spec/sources").iter().chain([object.at("spec/source")]));
+    let is_own = |source: &&Value| {
+        source.has("path")
+            && locate("", source.text("path")).is_ok_and(|path| path == split(file).0)
+    };
+    sources.filter(is_own).cloned().collect()
+}
+
+fn applications_in(file: &str, tree: &Tree) -> BTreeSet<[String; 3]> {
+    let objects = objects_in(file, tree);
+    let applications = objects.iter().filter(|object| Kind::of(object).is_some());
+    applications.map(|object| object.identity().map(str::to_owned)).collect()
+}
+
+/// Empty for a file that does not parse.
+fn objects_in(file: &str, tree: &Tree) -> Vec<Value> {
+    let bytes = tree.files.get(file).and_then(|blob| blob.loaded()).unwrap_or_default();
+    let objects = parse_documents(file, bytes).unwrap_or_default();
+    objects.into_iter().map(|object| object.value).collect()
+}
