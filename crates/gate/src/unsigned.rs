@@ -50,6 +50,9 @@ pub enum NeedsSignature {
     /// A change has a flag that is not harmless.
     #[error("{0} has the flag {1}")]
     Flag(String, Flag),
+    /// An immutable field changes.
+    #[error("{0} cannot be changed in place")]
+    Replaced(String),
     /// The class cannot tell who still needs a permission.
     #[error("{0} takes a permission away")]
     TakesPermission(String),
@@ -64,6 +67,9 @@ pub enum NeedsSignature {
     /// Nobody can tell what the new values of a secret do.
     #[error("{0} changes, and the values of secrets are hidden from the check")]
     Secret(String),
+    /// An alarm was dropped on a sign, and not on proof.
+    #[error("the change of {0} seems harmless, but the manifests cannot prove that")]
+    Unconfirmed(String),
     /// No rule knows what a change does.
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
@@ -187,10 +193,18 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
         return Err(NeedsSignature::DependsOnCluster);
     }
     let name = display_id(&change.id);
+    if is_object && is_previewed && assessment.is_unconfirmed() {
+        return Err(NeedsSignature::Unconfirmed(name));
+    }
     let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
     Err(NeedsSignature::Unknown(match doubts.find_map(|why| field_name(&why.path)) {
         Some(field) => format!("the field {field} of {name}"),
-        None if is_object && is_previewed => format!("{name}, which no risk rule covers,"),
+        None if assessment.may_restart_unread_pods() => {
+            format!("{name}, whose template a Rollout may use,")
+        }
+        None if is_object && is_previewed && assessment.is_guess() => {
+            format!("{name}, whose change no risk rule covers,")
+        }
         None => name,
     }))
 }

@@ -51,7 +51,7 @@ pub fn export_path(
     entries.retain(|entry| entry.kind.is_file());
     let ids: Vec<ObjectId> = entries.iter().map(|entry| entry.id.clone()).collect();
     for (entry, bytes) in entries.iter().zip(repository.blobs(&ids, MAX_BYTES)?) {
-        let bytes = bytes.ok_or_else(|| RequestError::NoBase(entry.id.to_string()))?;
+        let bytes = bytes.ok_or_else(|| RequestError::MissingBlob(entry.id.to_string()))?;
         to.write(entry.path.strip_prefix(tree.prefix()).unwrap_or(&entry.path), &bytes)?;
     }
     Ok(())

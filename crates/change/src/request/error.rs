@@ -30,6 +30,9 @@ pub enum RequestError {
     /// The pull request's base commit is not in this clone.
     #[error("commit {0} of the trusted checkout is not in this clone")]
     NoBase(String),
+    /// The clone is partial or damaged.
+    #[error("this clone lacks the content of a file (Git object {0})")]
+    MissingBlob(String),
     /// The remote has no protected branch.
     #[error("the remote has no default branch")]
     NoDefaultBranch,
@@ -117,6 +120,7 @@ impl RequestError {
             Self::Unrelated(_) | Self::NoBase(_) => {
                 "fetch the whole history: `git fetch --unshallow`, or `fetch-depth: 0` in a pipeline"
             }
+            Self::MissingBlob(_) => "clone the repository again, without `--filter`",
             Self::Conflicts(_) => "merge or rebase onto the base branch, then plan again",
             Self::NoDefaultBranch => "push it first: `git push origin main`",
             Self::NoRequest(_) => "`countersign status --requests` lists the open ones",

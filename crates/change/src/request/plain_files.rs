@@ -151,7 +151,7 @@ fn read_changed_files(
     let mut blob = |side: &Option<Entry>| -> Result<Option<Vec<u8>>, RequestError> {
         let Some(id) = id(side) else { return Ok(None) };
         let bytes = blobs.next().flatten();
-        bytes.map(Some).ok_or_else(|| RequestError::NoBase(id.to_string()))
+        bytes.map(Some).ok_or_else(|| RequestError::MissingBlob(id.to_string()))
     };
     for (file, (_, difference)) in found.iter_mut().zip(&changed) {
         if is_read(file) {

@@ -267,9 +267,11 @@ pub(super) fn read_contents(
         Some(Entry { kind: EntryKind::Submodule, id: Some(id) }) => {
             Ok(Some(id.as_str().as_bytes().to_vec()))
         }
-        Some(Entry { id: Some(id), .. }) => {
-            blobs.next().flatten().map(Some).ok_or_else(|| RequestError::NoBase(id.to_string()))
-        }
+        Some(Entry { id: Some(id), .. }) => blobs
+            .next()
+            .flatten()
+            .map(Some)
+            .ok_or_else(|| RequestError::MissingBlob(id.to_string())),
         Some(_) | None => Ok(None),
     };
     differences.iter().map(|one| Ok([read(&one.before)?, read(&one.after)?])).collect()

@@ -296,6 +296,15 @@ fn unknown_part(plan: &Plan, environment: &Label) -> String {
         let cause = format!("{}: {}", gap.application, explain_reason(gap.reason));
         return format!("a part of {environment} {what} this change ({cause})");
     }
+    if BuildGap::of_target(&document.effect.target).is_some_and(|gap| gap.is_only_before()) {
+        return format!("target {target} of {environment} cannot be rendered without this change");
+    }
+    // The name of such a plan is not that of a target.
+    if document.effect.target.is_edits()
+        && let Some(path) = edited_paths(plan).first()
+    {
+        return format!("no target shows what its edit of {path} does to {environment}");
+    }
     format!(
         "what it changes in target {target} of {environment} could not all be rendered or planned"
     )

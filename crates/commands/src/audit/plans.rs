@@ -125,7 +125,7 @@ pub(super) fn read(tree: &WorkTree, listing: &Listing) -> Result<RecordFiles, Wo
         listing.iter().map(|(name, id)| (name, id.clone())).unzip();
     let blobs = tree.repository().blobs(&ids, MAX_FOLDER_SIZE)?;
     let file = |((name, id), bytes): ((&String, &ObjectId), Option<Vec<u8>>)| {
-        let bytes = bytes.ok_or_else(|| RequestError::NoBase(id.to_string()))?;
+        let bytes = bytes.ok_or_else(|| RequestError::MissingBlob(id.to_string()))?;
         Ok((name.clone(), crlf_to_lf(bytes)))
     };
     names.into_iter().zip(&ids).zip(blobs).map(file).collect()

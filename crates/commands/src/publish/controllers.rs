@@ -16,6 +16,21 @@ use serde_json::Value;
 /// The kinds of Flux source that anybody with a registry's or a bucket's credentials can fill.
 const ARTIFACT_KINDS: [&str; 2] = ["OCIRepository", "Bucket"];
 
+/// The path and text of each YAML file that has one of the words.
+pub(super) fn manifests_with(
+    words: &[&str],
+    tree: &WorkTree,
+    commit: &ObjectId,
+    config: &Config,
+) -> Result<Vec<(String, String)>, GitError> {
+    tree.repository().texts_with(
+        commit,
+        &["*.yaml", "*.yml"],
+        words,
+        config.limits.max_read_bytes(),
+    )
+}
+
 /// The objects in these files, each with its path.
 pub(super) fn parse_objects(files: &[(String, String)]) -> Vec<(&String, Value)> {
     let mut objects = Vec::new();
@@ -39,12 +54,7 @@ pub(super) fn find_commit_verification(
     published: &Remote,
 ) -> Result<Option<String>, GitError> {
     let words = ["GitRepository", "signatureKeys"];
-    let files = tree.repository().texts_with(
-        commit,
-        &super::YAML_FILES,
-        &words,
-        config.limits.max_read_bytes(),
-    )?;
+    let files = manifests_with(&words, tree, commit, config)?;
     let is_published =
         |url: &str| is_own(url, config) || is_same_repository(url, &published.to_string());
     let verifies = |object: &Value| match text(object, "/kind") {
@@ -76,12 +86,7 @@ pub fn find_artifact_sources(
     config: &Config,
 ) -> Result<BTreeSet<String>, GitError> {
     let words = [&ARTIFACT_KINDS[..], &["oci://"]].concat();
-    let files = tree.repository().texts_with(
-        commit,
-        &super::YAML_FILES,
-        &words,
-        config.limits.max_read_bytes(),
-    )?;
+    let files = manifests_with(&words, tree, commit, config)?;
     let objects = parse_objects(&files);
     // A source that is not in Git may be anything.
     let is_pinned = |kind: &str, name: &str| {

@@ -35,8 +35,6 @@ use backlog::Backlog;
 use record::{Publication, Record, RecordStore};
 use repositories::Repositories;
 
-const YAML_FILES: [&str; 2] = ["*.yaml", "*.yml"];
-
 /// Where the publisher reads and writes. Its operator says so, and never the repository.
 #[derive(Clone, Debug)]
 pub struct Route {

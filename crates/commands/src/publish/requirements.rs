@@ -15,7 +15,7 @@ use countersign_project::git::{ObjectId, Remote};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::is_same_repository;
 
-use super::controllers::parse_objects;
+use super::controllers::{manifests_with, parse_objects};
 
 /// Every file that names a source of Flux or Argo CD, or deploys one, has one of these.
 const MARKERS: [&str; 4] = ["repoURL", "sourceRef", "GitRepository", "FluxInstance"];
@@ -32,12 +32,7 @@ pub fn ensure_met(
     forge: &Remote,
 ) -> Result<(), WorkflowError> {
     ensure_publishable_rules(config)?;
-    let files = tree.repository().texts_with(
-        commit,
-        &super::YAML_FILES,
-        &MARKERS,
-        config.limits.max_read_bytes(),
-    )?;
+    let files = manifests_with(&MARKERS, tree, commit, config)?;
     let objects = parse_objects(&files);
     let forge = forge.to_string();
     let own = |url: &str| config.gitops.repositories.iter().any(|own| is_same_repository(own, url));

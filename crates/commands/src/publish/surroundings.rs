@@ -52,7 +52,7 @@ impl Objects<'_, '_> {
         let ids = Vec::from_iter(entries.iter().map(|entry| entry.id.clone()));
         let blobs = tree.repository().blobs(&ids, self.rules.config.limits.max_read_bytes())?;
         for (entry, bytes) in entries.iter().zip(blobs) {
-            let bytes = bytes.ok_or_else(|| RequestError::NoBase(entry.id.to_string()))?;
+            let bytes = bytes.ok_or_else(|| RequestError::MissingBlob(entry.id.to_string()))?;
             copy.write(entry.path.strip_prefix(tree.prefix()).unwrap_or(&entry.path), &bytes)?;
         }
         Ok(copy)

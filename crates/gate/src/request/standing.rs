@@ -13,6 +13,7 @@ use countersign_ledger::Ledger;
 use countersign_manifest::document::basis::{Basis, PushRange};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::receipt::Outcome;
+use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
 use countersign_project::attestations::Attestations;
 use countersign_project::config::{Config, Target};
@@ -221,6 +222,11 @@ impl Unplanned<'_> {
         }
         if let Err(reason) = self.ensure_may_be_unsigned() {
             return Ok(Err(reason));
+        }
+        // The gate would advise `--allow-replace`, which the plan for people does not need.
+        let changes = &plan.document().effect.changes;
+        if let Some(change) = changes.iter().find(|change| !change.replace_paths.is_empty()) {
+            return Ok(Err(NeedsSignature::Replaced(display_id(&change.id))));
         }
         let examined =
             self.examine(plan, &Submission::Unsigned(self.merge.clone()), surroundings)?;

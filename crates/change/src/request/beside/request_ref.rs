@@ -66,7 +66,10 @@ impl fmt::Display for FileObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = &self.path;
         match self.cause {
-            ObstacleCause::NoEffect => write!(f, "the edit of {path} changes no object"),
+            ObstacleCause::NoEffect => write!(
+                f,
+                "the edit of {path} changes no object (it is overridden, unused or cosmetic), and each file needs an effect of its own to pass unsigned"
+            ),
             ObstacleCause::NotRendered => write!(f, "the effect of {path} is not fully known"),
             ObstacleCause::CommandInput => {
                 write!(f, "{path} is an input of a command, and always needs people")
