@@ -241,7 +241,9 @@ impl World {
     fn approve_in_clone(&self, clone: &Computer, plan: &str, review: &str) -> Vec<Signer> {
         let digests = digests_in(review).join(",");
         let mut signers = Vec::new();
-        for person in [Person::Bob, Person::Carol] {
+        // The author counts when she replaces a key.
+        let author = review.contains("(alice and carol)").then_some(Person::Alice);
+        for person in [Person::Bob, Person::Carol].into_iter().chain(author) {
             let signer = Signer::under(&self.main_values(), person);
             let key = key_file(clone, signer);
             if clone.countersign(&format!("approve {plan} --digest={digests} --key {key}")).code

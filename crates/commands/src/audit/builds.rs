@@ -1,8 +1,6 @@
 //! Decides whether a past change is built again. `ci merged` gives a built folder a receipt only if
 //! plans had every change of the push, so such a change is not. Modules never run.
 
-use std::ops::RangeInclusive;
-
 use countersign_change::request::{ChangeSet, TargetName};
 use countersign_gate::request::OfferedPlan;
 use countersign_manifest::document::plan::PlanDocument;
@@ -13,6 +11,7 @@ use countersign_project::workflow_error::WorkflowError;
 use super::auditor::Auditor;
 use super::plans::Examined;
 use crate::Session;
+use crate::history::Candidate;
 use crate::session::builds;
 use crate::targets::release;
 
@@ -52,7 +51,7 @@ impl Auditor<'_> {
     pub(super) fn build_if_needed(
         &self,
         changes: &mut ChangeSet,
-        range: &RangeInclusive<usize>,
+        Candidate { range, seen_at, .. }: &Candidate,
         examined: &[Examined],
         rules: &Trusted,
         session: &mut Session<'_>,
@@ -70,7 +69,8 @@ impl Auditor<'_> {
         if is_vouched || !is_in_period {
             return Ok(Built::Vouched);
         }
-        if steps.len() > 1 && !examined.iter().any(Examined::passes) {
+        // The search proposes too many runs of commits to build them all.
+        if steps.len() > 1 && seen_at.is_none() && !examined.iter().any(Examined::passes) {
             return Ok(Built::Failed("no approved plan is among these commits".to_owned()));
         }
         // A merge is judged as `ci merged` judged it.

@@ -154,7 +154,7 @@ impl Auditor<'_> {
             judged.is_rejected = true;
             examined.clear();
         }
-        let built = self.build_if_needed(&mut request, &judged.range, &examined, rules, session)?;
+        let built = self.build_if_needed(&mut request, merge, &examined, rules, session)?;
         judged.is_vouched =
             built == Built::Vouched && self.is_in_period(last.time, *judged.range.end());
         let has_sources = request.source_differences(tree, &rules.config).next().is_some();
