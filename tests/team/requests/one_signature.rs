@@ -270,6 +270,15 @@ fn the_publisher_builds_nothing_on_a_revoked_approval() {
 }
 
 #[test]
+fn people_can_sign_the_revocation_of_their_key_together_with_another_file() {
+    let team = shop("");
+    let publish = start_watched_publisher(&team);
+    team.ok("cs trust revoke $(ssh-keygen -lf ../bob.pub | cut -d ' ' -f 2); echo '* @carol' >CODEOWNERS");
+    team.ok("cs plan --base main; approve bob; merge");
+    team.says(publish, 2, "Published");
+}
+
+#[test]
 fn plans_that_were_signed_before_any_check_pass_the_verifier() {
     let team = shop("");
     let start = team.ok("git rev-parse main");

@@ -16,6 +16,7 @@ use countersign_project::config::Config;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::change::Change;
 
 use super::check::{
     CheckInputs, RecordPlace, RequestCheck, Stage, check_new_rules, load_new_rules,
@@ -223,7 +224,13 @@ fn examine_plans(
         if !changes.differences.iter().any(|difference| paths.contains(&difference.path)) {
             continue;
         }
-        let is_about_rules = changes.rules.iter().any(|rule| paths.contains(rule));
+        // A change signs the files that come with the new rules, such as CODEOWNERS.
+        let change =
+            Change::is_meant(&files.bytes).then(|| Change::parse(&files.bytes).ok()).flatten();
+        let is_about_rules = changes.rules.iter().any(|rule| {
+            paths.contains(rule)
+                || change.as_ref().is_some_and(|change| !change.edits_of(rule).is_empty())
+        });
         let brought = revocations.brought.filter(|_| is_about_rules);
         let revoked = Revocations { brought, ..revocations }.remove_from(&mut files.attestations);
         left_out.extend(revoked.iter().map(|sentence| format!("plans/{name}/{sentence}")));
