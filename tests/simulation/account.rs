@@ -98,6 +98,13 @@ impl Account {
 
     /// An approval withdraws its signer's rejection, and the other way round.
     pub(crate) fn add(&mut self, new: Signature) {
+        // A key cannot block its own replacement.
+        let is_about_own_key = new.signer.person == Person::Bob
+            && matches!(new.edits[..], [Edit { setting: Setting::Key, .. }]);
+        if new.decision == Decision::Rejection && is_about_own_key && !self.setup.commits_records()
+        {
+            return;
+        }
         self.signatures.retain(|old| {
             old.request != new.request
                 || old.signer.person != new.signer.person

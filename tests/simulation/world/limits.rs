@@ -39,7 +39,11 @@ const REFUSALS: &[Limit] = &[
         page: "verifier.md",
         quotation: "What passed under `sign-from`",
         applies: |world, index| {
-            world.setup.has(Variant::SignFrom) && passed_without_people(&world.landings[index])
+            let landing = &world.landings[index];
+            // In a queue, only the rest of a stacked pull request lands, and no signature fits that.
+            let checked = &world.account.checked_edits[&landing.change.request.unwrap()];
+            world.setup.has(Variant::SignFrom)
+                && (passed_without_people(landing) || *checked != landing.change.edits())
         },
     },
     Limit {
@@ -154,8 +158,14 @@ const MISSES: &[Limit] = &[
         page: "verifier.md",
         quotation: "The same holds for a push that is approved later",
         applies: |world, index| {
+            let may_be_signed = |landing: &Landing| {
+                let mut edits = landing.change.edits().into_iter();
+                landing.green.is_some()
+                    && !passed_without_people(landing)
+                    && edits.all(|edit| !world.setup.reach(edit.setting).is_empty())
+            };
             let mut later = world.landings.iter().enumerate().skip(index + 1);
-            let Some((position, next)) = later.find(|(_, landing)| landing.green.is_some()) else {
+            let Some((position, next)) = later.find(|(_, landing)| may_be_signed(landing)) else {
                 return false;
             };
             let Some(number) = next.change.request else { return false };

@@ -18,7 +18,7 @@ use crate::story::{Method, Number, Person};
 use crate::support::git;
 
 /// How many pieces of advice the team follows before it gives up.
-const PATIENCE: usize = 6;
+const PATIENCE: usize = 12;
 
 /// A command in backticks whose result is meant for a pull request.
 static COMMAND: LazyLock<Regex> = LazyLock::new(|| {

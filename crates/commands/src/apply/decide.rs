@@ -186,7 +186,10 @@ impl MergeJob<'_> {
         let document = plan.document();
         let is_signed_again =
             found.changes.signed.contains(name) && !found.changes.plans.contains(name);
-        let earlier = if is_signed_again { branch.merge_of(plan)? } else { None };
+        // The edits of a committed plan may have come with another pull request, and have changed since.
+        let may_be_left_over = !is_covering && !self.trusted.config.keeps_records_in_refs();
+        let earlier =
+            if is_signed_again || may_be_left_over { branch.merge_of(plan)? } else { None };
         let origin = earlier.unwrap_or(self.own_merge()?);
 
         let mut request = self.apply_request(signed, &merge.copies, session)?;

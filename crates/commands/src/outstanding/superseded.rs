@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use countersign_change::request::{ChangeSet, TargetName, is_planned_as, is_same_object};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
+use countersign_core::document::source_edit::SourceContent;
 use countersign_manifest::document::effect::{Change, FileChange};
 use countersign_manifest::document::operation::{Action, ResourceRef};
 use countersign_manifest::document::plan::PlanDocument;
@@ -78,7 +79,13 @@ impl ProtectedBranch {
             return Ok(Supersession::None);
         }
         let mut later = ChangeSet::between(&self.tree, &merge.last, &self.tip, trusted)?;
-        let successors = self.later_plans(&plan.proposal, merge, &later, trusted)?;
+        let mut successors = self.later_plans(&plan.proposal, merge, &later, trusted)?;
+        if successors.iter().any(|next| lacks_its_edits(next, &later)) {
+            let follow_ups = FollowUps::recorded(&self.tree)?;
+            successors.retain(|next| {
+                !lacks_its_edits(next, &later) || is_applied(next, &follow_ups, trusted, session)
+            });
+        }
         let target = trusted.config.target(&name.0, &name.1).map_err(WorkflowError::general)?;
         let is_indivisible = is_indivisible(target);
         let mut open = Vec::from_iter(&plan.effect.changes);
@@ -130,6 +137,17 @@ impl ProtectedBranch {
         Ok(!own.is_empty()
             && own.iter().all(|file| left.iter().all(|other| other.path != file.path)))
     }
+}
+
+/// Whether the plan of a pull request came without its edits, because a duplicate had merged them. No job
+/// applies such a plan.
+fn lacks_its_edits(plan: &Plan, later: &ChangeSet) -> bool {
+    let edits = &plan.document().proposal.sources;
+    !edits.is_empty()
+        && edits.iter().all(|edit| {
+            matches!(edit.content, SourceContent::InChange(_))
+                && later.differences.iter().all(|file| file.path != edit.path)
+        })
 }
 
 /// Whether each plan of a target has all of it.
