@@ -282,7 +282,22 @@ pub(super) fn translate(program: &str, call: Call<'_>, state: &mut ShellState) -
             Translation::writes("", edit.map(Change::Sed).ok_or_else(why), sed::FORMS)
         }
         ("curl" | "wget", _) if checks::only_fetches(program, &texts) => reads(None),
-        _ if READERS.contains(&program) => reads(None),
+        _ if READERS.contains(&program) && !names_output_file(program, &texts) => reads(None),
         _ => with("", Effect::Refused("this command has no translation".to_owned(), FORMS)),
+    }
+}
+
+/// Whether a program that usually prints its result is told to write a file.
+fn names_output_file(program: &str, arguments: &[&str]) -> bool {
+    let is_output = |word: &&str| match word.strip_prefix("--") {
+        Some(long) => long.starts_with("output"),
+        None => word.starts_with('-') && word.contains('o'),
+    };
+    let files =
+        arguments.iter().filter(|word| !word.starts_with('-') && word.parse::<u32>().is_err());
+    match program {
+        "base64" | "sort" | "tree" => arguments.iter().any(is_output),
+        "uniq" => files.count() > 1,
+        _ => false,
     }
 }

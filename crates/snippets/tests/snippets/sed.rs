@@ -55,3 +55,13 @@ fn anything_else_is_refused() {
         assert_eq!(translated(arguments), None, "{arguments}");
     }
 }
+
+#[test]
+fn another_filter_is_refused_if_it_writes_a_file() {
+    for (command, writes) in
+        [("sort -uo a a", true), ("uniq a b", true), ("sort -k2 a", false), ("uniq -f 1 a", false)]
+    {
+        let found = read_script(command).unwrap();
+        assert_eq!(matches!(found[0].effect, Effect::Refused(..)), writes, "{command}");
+    }
+}
