@@ -56,20 +56,23 @@ pub enum NeedsSignature {
     /// The class cannot tell who still needs a permission.
     #[error("{0} takes a permission away")]
     TakesPermission(String),
+    /// Their former manager may set them back.
+    #[error("{0} takes fields over from another tool")]
+    TakesFields(String),
     /// The selector changes at once, and the pods that it selects may start much later.
     #[error("{0} gets another selector, and may have no ready pod for a while")]
     Selector(String),
     /// A chart or a substitution asks the cluster, which a build cannot do.
     #[error(
-        "an edited application also uses values or objects that only the cluster has, and may render otherwise there"
+        "an edited application also uses values or objects that only the cluster has (through `lookup`, `.Capabilities` or a variable), and may render otherwise there"
     )]
     DependsOnCluster,
     /// Nobody can tell what the new values of a secret do.
     #[error("{0} changes, and the values of secrets are hidden from the check")]
     Secret(String),
     /// An alarm was dropped on a sign, and not on proof.
-    #[error("the change of {0} seems harmless, but the manifests cannot prove that")]
-    Unconfirmed(String),
+    #[error("the manifests cannot prove that the change of {0} is harmless ({1})")]
+    Unconfirmed(String, String),
     /// No rule knows what a change does.
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
@@ -91,6 +94,14 @@ pub enum NeedsSignature {
 }
 
 impl NeedsSignature {
+    /// Whether it says only that something is not known.
+    pub fn is_doubt(&self) -> bool {
+        matches!(
+            self,
+            Self::DependsOnCluster | Self::Unconfirmed(..) | Self::Unknown(_) | Self::Unread(_)
+        )
+    }
+
     pub(crate) fn of_file(path: &str, cause: ObstacleCause) -> Self {
         Self::File(FileObstacle { path: path.to_owned(), cause })
     }
@@ -163,6 +174,9 @@ fn ensure_no_known_danger(
     if assessment.takes_permissions() {
         return Err(NeedsSignature::TakesPermission(name));
     }
+    if !change.force.is_empty() {
+        return Err(NeedsSignature::TakesFields(name));
+    }
     if changes_service_selector(change) {
         return Err(NeedsSignature::Selector(name));
     }
@@ -181,8 +195,7 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
     let is_object =
         edited_file::path_of(&change.id).is_none() && !edited_file::is_unknown_effect(&change.id);
     let is_previewed = matches!(change.preview.state, PreviewState::Server | PreviewState::Local)
-        && change.unknown.is_empty()
-        && change.force.is_empty();
+        && change.unknown.is_empty();
     let is_examined = !assessment.is_in_doubt()
         && !assessment.is_guess()
         && !assessment.may_restart_unread_pods();
@@ -194,7 +207,9 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
     }
     let name = display_id(&change.id);
     if is_object && is_previewed && assessment.is_unconfirmed() {
-        return Err(NeedsSignature::Unconfirmed(name));
+        let mut sentences = assessment.reasons.iter().map(|reason| reason.says.to_string());
+        let says = sentences.find(|says| !says.is_empty());
+        return Err(NeedsSignature::Unconfirmed(name, says.unwrap_or("see its fields".to_owned())));
     }
     let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
     Err(NeedsSignature::Unknown(match doubts.find_map(|why| field_name(&why.path)) {

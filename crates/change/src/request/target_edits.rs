@@ -166,10 +166,12 @@ impl ChangeSet {
         } else {
             "so no plan covers this"
         };
+        // A comment cuts a long text, and the advice is at its end.
+        let more = if names.len() > 2 { " and more" } else { "" };
         (!names.is_empty()).then(|| {
             format!(
-                "The change affects what {} deploys. No target declares that, {consequence}. `countersign doctor` prints the target to add. If nothing deploys it, list it in `not-deployed`.",
-                Vec::from_iter(names).join(", ")
+                "The change affects what {}{more} deploys. No target declares that, {consequence}. `countersign doctor` prints the target to add. If nothing deploys it, list it in `not-deployed`.",
+                Vec::from_iter(names.into_iter().take(2)).join(", ")
             )
         })
     }

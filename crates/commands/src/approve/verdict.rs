@@ -12,6 +12,7 @@ use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_
 use countersign_manifest::document::build_gap::{BuildGap, explain_reason};
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Class;
+use countersign_manifest::hook::is_made_anew;
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
 use countersign_project::config::is_production;
@@ -63,6 +64,7 @@ enum ReasonKind {
     NoExemption,
     WasRejected,
     UnexplainedFile,
+    Doubt,
     NotBelowSignFrom,
     Policy,
     Outage,
@@ -229,7 +231,7 @@ fn danger(
     }
     // No target shows the objects of other files, so the environment that signs them may not have them.
     let place = if effect.target.is_edits() {
-        ", if its file is deployed".to_owned()
+        ", if its file is deployed as it is written".to_owned()
     } else {
         format!(" in {environment}")
     };
@@ -240,7 +242,11 @@ fn danger(
         lost.iter().min_by_key(|(_, assessment)| assessment.is_unexamined_deletion())
     {
         let name = display_id(&change.id);
-        let text = if assessment.is_unexamined_deletion() && change.after.is_null() {
+        let text = if effect.target.is_edits() && change.after.is_null() {
+            format!(
+                "it deletes the manifest of {name}, and data may be lost if that object is pruned"
+            )
+        } else if assessment.is_unexamined_deletion() && change.after.is_null() {
             format!("it deletes {name}{place}, and no rule knows what is lost")
         } else {
             format!("{name} may lose data{place}")
@@ -368,18 +374,26 @@ fn obstacle(
     if effect.target.is_edits() {
         return Some((ReasonKind::UnexplainedFile, unexplained_file(plan, environment, facts)?));
     }
-    let text = match effect.changes.iter().find(|change| !change.replace_paths.is_empty()) {
-        Some(change) => format!("it replaces {} in {environment}", display_id(&change.id)),
-        None => {
-            let obstacle = obstacle_to_sign_from(plan, &facts.trusted.config)?;
-            if let NeedsSignature::Flag(name, flag) = &obstacle {
-                format!("in {environment}, {name} has the flag {}", describe_flag(*flag))
-            } else {
-                format!("in {environment}, {obstacle}")
-            }
-        }
+    let replaced = effect.changes.iter().filter(|change| !change.replace_paths.is_empty());
+    let (hooks, others): (Vec<_>, Vec<_>) =
+        replaced.partition(|change| is_made_anew(&change.after));
+    if let Some(change) = others.first() {
+        let text = format!("it replaces {} in {environment}", display_id(&change.id));
+        return Some((ReasonKind::NotBelowSignFrom, text));
+    }
+    let Some(obstacle) = obstacle_to_sign_from(plan, &facts.trusted.config) else {
+        let hook = display_id(&hooks.first()?.id);
+        return Some((
+            ReasonKind::Doubt,
+            format!("it changes what the hook {hook} runs in {environment}"),
+        ));
     };
-    Some((ReasonKind::NotBelowSignFrom, text))
+    let text = if let NeedsSignature::Flag(name, flag) = &obstacle {
+        format!("in {environment}, {name} has the flag {}", describe_flag(*flag))
+    } else {
+        format!("in {environment}, {obstacle}")
+    };
+    Some((if obstacle.is_doubt() { ReasonKind::Doubt } else { ReasonKind::NotBelowSignFrom }, text))
 }
 
 /// Names a file of a plan of other files whose effect no other plan tells.
@@ -392,7 +406,7 @@ fn unexplained_file(plan: &Plan, environment: &Label, facts: &RequestFacts<'_>) 
     let unread = edits.iter().filter(|edit| !read.contains(&edit.path));
     // A new file says more than one that may only have another layout.
     if let Some(edit) = unread.min_by_key(|edit| edit.before.is_some()) {
-        return Some(format!("no target shows an effect of editing {}", edit.path));
+        return Some(format!("no declared target shows an effect of editing {}", edit.path));
     }
     // Only an environment that has nothing but manifests can be shown to stay as it is.
     let mut targets = facts.trusted.config.environments.get(environment)?.targets.iter();
