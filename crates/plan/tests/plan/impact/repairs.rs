@@ -225,7 +225,7 @@ fn a_route_that_moves_to_the_new_api_group_must_stay_the_same() {
     };
     let same = route("traefik.io/v1alpha1");
     signed_row(&mut table, "same", &moved(same.clone()), "R~", ".");
-    table.row("another product", &moved(route("shop.example/v1")), "O!", ".");
+    table.row("another product", &moved(route("shop.example/v1")), "O~", ".");
     for (field, value) in
         [("/spec/routes/0/middlewares", json!([])), ("/metadata/namespace", json!("edge"))]
     {
@@ -268,9 +268,9 @@ fn a_wider_filter_leaves_nothing_out() {
             json!(new),
         )
     };
-    signed_row(&mut table, "wider", &included("a.yaml", "{b.yaml,a.yaml}"), "R?", ".");
-    table.row("other", &included("{a.yaml,b.yaml}", "{a.yaml,c.yaml}"), "D?", ".");
-    table.row("first", &included("", "{a.yaml,}"), "D?", ".");
+    signed_row(&mut table, "wider", &included("a.yaml", "{b.yaml,a.yaml}"), "R~", ".");
+    table.row("other", &included("{a.yaml,b.yaml}", "{a.yaml,c.yaml}"), "D~", ".");
+    table.row("first", &included("", "{a.yaml,}"), "D~", ".");
 
     let backed_up = |namespace: &str| {
         let spec = json!({"template": {"includedNamespaces": ["shop"]}});
@@ -281,7 +281,7 @@ fn a_wider_filter_leaves_nothing_out() {
         )
     };
     signed_row(&mut table, "all", &backed_up("*"), "M~", ".");
-    table.row("another", &backed_up("wiki"), "M", "guard-removed");
+    table.row("another", &backed_up("wiki"), "M!", "guard-removed");
     table.end();
 }
 
@@ -365,7 +365,8 @@ fn a_corrected_route_or_certificate_raises_no_alarm() {
         "/spec/listeners/0/tls/options",
         json!({"a": "b"}),
     );
-    signed_row(&mut table, "options", &options, "M?", ".");
+    table.row("options", &options, "M!", ".");
+    assert!(options.run().of("gateway.networking.k8s.io/Gateway/shop/x").is_guess());
     table.end();
 }
 
@@ -411,5 +412,37 @@ fn only_a_volume_of_the_pod_is_lost_at_each_restart() {
             );
         table.mentions(&trial, "D~", says);
     }
+    table.end();
+}
+
+#[test]
+fn a_route_with_a_successor_is_no_certain_outage() {
+    let mut table = Table::default();
+    for (host, class) in [("a.example", "O~"), ("b.example", "O!")] {
+        let old =
+            custom("networking.k8s.io/v1", "Ingress", json!({"rules": [{"host": "a.example"}]}));
+        let routes = json!({"routes": [{"match": format!("Host(`{host}`) && Path(`/`)")}]});
+        let new = custom("traefik.io/v1alpha1", "IngressRoute", routes);
+        table.row(
+            host,
+            &folder([old]).delete("networking.k8s.io/Ingress/shop/x").create(new),
+            class,
+            ".",
+        );
+    }
+    table.end();
+}
+
+#[test]
+fn a_paused_schedule_guards_nothing() {
+    let mut table = Table::default();
+    let paused = custom("velero.io/v1", "Schedule", json!({"paused": true}));
+    signed_row(
+        &mut table,
+        "paused",
+        &folder([paused]).delete("velero.io/Schedule/shop/x"),
+        "M~",
+        ".",
+    );
     table.end();
 }

@@ -54,7 +54,11 @@ fn rival_ingress(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
         let mut places = BTreeSet::new();
         for rule in list(ingress, "/spec/rules").iter().filter(|_| !is_canary) {
             let paths = list(rule, "/http/paths").iter().map(|path| text(path, "/path"));
-            let host = text(rule, "/host");
+            // Some controllers, such as Tailscale's, take the host from the certificate.
+            let host = rule
+                .get("host")
+                .and_then(Value::as_str)
+                .unwrap_or(text(ingress, "/spec/tls/0/hosts/0"));
             places.extend(paths.map(|path| (ingress_class(ingress), format!("{host}{path}"))));
         }
         places

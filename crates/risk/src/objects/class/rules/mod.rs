@@ -34,6 +34,7 @@ mod networking;
 mod network_policy;
 pub(super) mod rbac_diff;
 mod replaced_inputs;
+mod replaced_routes;
 mod routing;
 pub(super) mod unnamed;
 mod workload;
@@ -67,5 +68,6 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     neighbors::evaluate(context, out);
     // These come last, because they lower what the other rules only feared.
     moved_group::evaluate(context, out);
+    replaced_routes::evaluate(context, out);
     evidence::evaluate(context, out);
 }

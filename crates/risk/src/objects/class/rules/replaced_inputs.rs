@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::object_fields::{list, members, sources, strings, text};
+use crate::objects::object_fields::{is_true_at, list, members, sources, strings, text};
 use crate::rules::Match;
 
 /// When the finding of a built-in rule does not hold.
@@ -19,7 +19,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 14] = [
+const EXCEPTIONS: [Exception; 15] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -93,6 +93,11 @@ const EXCEPTIONS: [Exception; 14] = [
         rule: "velero.includes-less",
         applies: only_includes_everything,
         says: "includes all that it did",
+    },
+    Exception {
+        rule: "velero.schedule-deleted",
+        applies: |before, _| is_true_at(before, "/spec/paused"),
+        says: "was paused, and took no backups",
     },
 ];
 

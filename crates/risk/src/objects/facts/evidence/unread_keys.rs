@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::Edge;
+use countersign_manifest::document::json::walk;
 use serde_json::Value;
 
 use super::{Evidence, written_secrets};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
-use crate::objects::facts::{references, required_lists};
+use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{has_text, list, members, text};
 
 pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
@@ -31,13 +32,20 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
         .collect();
     // A reader that names no key takes all of them, or those that its program knows.
     let is_served = |(node, object): &(&Node<'_>, &Value)| {
-        let mut links = references::extract(node.id, object).into_iter();
         let takes_all =
-            links.any(|link| link.to == references::key(&secret) && link.part.is_empty());
+            node.workload.is_some() && walk(object).any(|part| is_whole(part, &secret.name));
         !takes_all && names_any(object, &kept) && !names_any(object, &lost)
     };
     let (witness, _) = readers.first().filter(|_| readers.iter().all(is_served))?;
     Some(Evidence::KeysUnread.edge(&change.id, witness.id))
+}
+
+/// Whether a part of a pod takes all keys of a Secret, as variables or as files.
+fn is_whole(part: &Value, secret: &str) -> bool {
+    let is_mounted =
+        [text(part, "/secret/secretName"), text(part, "/secret/name")].contains(&secret);
+    text(part, "/secretRef/name") == secret
+        || (is_mounted && list(part, "/secret/items").is_empty())
 }
 
 /// `None` for other kinds, and if a template makes other keys of them.
