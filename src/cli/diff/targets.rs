@@ -177,6 +177,7 @@ pub(super) fn discover_for_change(
                 !entry_point(target).is_some_and(TargetPath::is_project)
             });
         }
+        retain_targets(&mut before, |target| !is_split_up(target, &files));
         drop_moved_entry_points(&mut config, &mut before, &differences);
         add_removed_targets(&mut config, before, &orphans);
     }
@@ -265,8 +266,14 @@ impl Side {
         let default =
             discovery.default_environment(&"prod".parse().map_err(WorkflowError::general)?);
         let tables = discovery.toml(&default, module_tables(&discovery, &default));
-        let config =
+        let mut config =
             Config::parse(&format!("name = \"diff\"\n{tables}")).map_err(WorkflowError::general)?;
+        if discovery.has_applications_of_own_files() {
+            // A manifest that they do not list may be a sample or a dump, so it is shown as text.
+            retain_targets(&mut config, |target| {
+                target.as_directory().is_none_or(|directory| directory.render.is_some())
+            });
+        }
         Ok(Self { files, discovery, config })
     }
 }
@@ -293,6 +300,16 @@ fn module_tables(discovery: &Discovery, default: &Label) -> String {
 
 fn may_be_deployed(path: &str) -> bool {
     object::is_manifest_name(path) || is_module_file(path) || path.ends_with(".hcl")
+}
+
+/// Whether an overlay has lost its kustomization, while the directories below it keep theirs.
+fn is_split_up(target: &Target, files: &RepositoryFiles) -> bool {
+    let overlay = target.as_directory().filter(|own| own.render == Some(Renderer::Kustomize));
+    let Some(prefix) = overlay.map(|overlay| overlay.path.prefix()) else { return false };
+    let below = files.paths().filter_map(|path| path.strip_prefix(&prefix)).map(split);
+    let mut kustomizations =
+        below.filter(|(_, name)| object::is_kustomization_name(name)).peekable();
+    kustomizations.peek().is_some() && kustomizations.all(|(directory, _)| !directory.is_empty())
 }
 
 /// A root Application that moves is still the same cluster. As two targets, all its objects would seem to

@@ -369,3 +369,62 @@ fn an_alarm_in_a_history_has_the_targets_of_its_commit() {
     team.ok("rm web/templates/claim.yaml; save; rm -r root; save");
     team.says(&with_programs("cs -q diff --history 2"), 0, "PersistentVolumeClaim shop/uploads");
 }
+
+#[test]
+fn a_manifest_that_no_application_deploys_is_text() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("a")),
+        ("dump/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "rm dump/claim.yaml");
+    assert!(text.contains("-kind: PersistentVolumeClaim") && !text.contains("DATA-LOSS"), "{text}");
+    assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
+}
+
+#[test]
+fn an_object_that_is_named_by_vault_is_no_file() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("'<path:secret/web#name>'")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/a.yaml");
+    assert!(text.contains("~ ConfigMap shop/unknown--web-name"), "{text}");
+}
+
+#[test]
+fn a_broken_build_moves_no_shared_object() {
+    let team = without_project(&[
+        ("root/a.yaml", &application("path: a")),
+        ("root/b.yaml", &application("path: b").replace("name: app", "name: other")),
+        ("a/kustomization.yaml", "resources: [claim.yaml]\n"),
+        ("a/claim.yaml", CLAIM),
+        ("b/claim.yaml", CLAIM),
+    ]);
+    let (_, text) = team.run(&with_programs("echo 'typo: 1' >>a/kustomization.yaml; cs -q diff"));
+    assert!(text.contains("BROKEN") && !text.contains("to move"), "{text}");
+}
+
+#[test]
+fn a_chart_keeps_another_namespace_where_kustomize_lets_it() {
+    let root = application("path: app");
+    let elsewhere = config_map("a").replace("shop", "other");
+    let files = [
+        ("app/kustomization.yaml", "namespace: shop\nhelmCharts: [{name: web}]\n"),
+        ("app/charts/web/Chart.yaml", CHART),
+        ("app/charts/web/values.yaml", "{}\n"),
+        ("app/charts/web/templates/a.yaml", &elsewhere),
+        ("root/app.yaml", &root),
+    ];
+    let edit = "sed -i s/one/two/ app/charts/web/templates/a.yaml";
+    let team = without_project(&files);
+    let namespace =
+        team.ok(&with_programs("kustomize build --enable-helm app | sed -n 's/.*namespace: //p'"));
+    let text = review(&team, edit);
+    assert!(text.contains(&format!("ConfigMap {}/a", namespace.trim())), "{text}");
+
+    // Without an application, the older Kustomize of kubectl renders it.
+    let json =
+        without_project(&files[..4]).ok(&with_programs(&format!("{edit}; cs -q diff -o json")));
+    assert!(json.contains("ConfigMap") && !json.contains("helm-generated"), "{json}");
+}

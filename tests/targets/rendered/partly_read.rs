@@ -92,7 +92,7 @@ fn a_release_that_nothing_follows_says_that_its_chart_was_not_built() {
     let team = without_project(&[
         ("clusters/prod/app.yaml", FLUX),
         ("app/a.yaml", &config_map("a")),
-        ("apps/web/kustomization.yaml", "resources: [release.yaml]\n"),
+        ("apps/web/kustomization.yaml", "resources: [release.yaml]\ncommonAnnotations: {a: b}\n"),
         ("apps/web/release.yaml", &release),
     ]);
     let edited = diff(&team, "sed -i s/small/large/ apps/web/release.yaml");
@@ -202,7 +202,7 @@ fn a_guessed_entry_point_that_does_not_build_has_only_its_own_files() {
     let team = without_project(&files);
     let unrelated = diff(&team, "sed -i s/one/two/ app/a.yaml");
     assert_eq!(changes(&unrelated), ["update ConfigMap/shop/a"]);
-    let own = diff(&team, "save; sed -i s/wiki/chat/ parked/app/release.yaml");
+    let own = diff(&team, "git checkout -q .; sed -i s/wiki/chat/ parked/app/release.yaml");
     assert_eq!(own["paths"], json!({"parked/app/release.yaml": "not-understood"}));
     assert_no_yes(&team);
 

@@ -85,7 +85,7 @@ fn the_comment_status_and_approve_say_one_sentence() {
 fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
     let team = with_sign_from("prod staging");
     for (name, edit, reason) in [
-        ("script", "echo true > deploy.sh", "no target shows an effect of editing deploy.sh"),
+        ("script", "echo true > deploy.sh", "no declared target shows an effect of editing deploy.sh"),
         (
             "rules",
             "echo '# more' >> countersign.toml",

@@ -53,18 +53,26 @@ impl Engine {
     ) -> Built<Vec<Placed>> {
         let used = self.scopes_in(output, scopes);
         let is_exact = self.setup.signs_sources;
-        let key = digest(&(&output.key, namespace, &used, is_exact));
+        let is_discovered = self.setup.settings.is_discovered;
+        let key = digest(&(&output.key, namespace, &used, is_exact, is_discovered));
         let entry = self.entry(&key, "files");
         let place = |Object { mut value, is_chart_crd, .. }| {
             rename_false_marks(&mut value);
             set_identity(&mut value, namespace, &used);
+            if is_discovered {
+                replace_names_from_vault(&mut value);
+            }
             let secret = hide_secret_values(&mut value);
             if !is_exact {
                 quote_large_integers(&mut value);
             }
             Placed { path: path_of(&value), text: emit::document(&value), is_chart_crd, secret }
         };
-        self.cached(&entry, || Ok(self.objects(output)?.into_iter().map(place).collect()))
+        self.cached(&entry, || {
+            let mut objects = self.objects(output)?;
+            objects.retain(|built| !(is_discovered && object::is_inert(&built.value)));
+            Ok(objects.into_iter().map(place).collect())
+        })
     }
 
     /// What is known about the custom kinds of a build.
@@ -97,6 +105,18 @@ fn set_identity(value: &mut Value, default: &str, scopes: &Scopes) {
         metadata.put("namespace", default);
     }
     name_generated(value);
+}
+
+/// Gives a valid name to an object whose own the Argo CD Vault Plugin fills in.
+fn replace_names_from_vault(object: &mut Value) {
+    for field in ["metadata/name", "metadata/namespace"] {
+        let written = object.text(field);
+        if written.contains("<path:") {
+            let key = start(written.rsplit('/').next().unwrap_or(written), 40);
+            *object.slot(field) =
+                format!("{}-{}", unknown(&key), start(&digest(&written), 8)).into();
+        }
+    }
 }
 
 /// Without a definition, go by the convention of `ClusterIssuer` and `GatewayClass`.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{
     ApplyError, ApplyErrorCause, Change, Effect, PlanWarning, PlanWarningCause,
@@ -93,10 +94,25 @@ impl Examiner<'_> {
         }
         for refusal in refusals {
             let place = self.sources.locate_field(object, &refusal.pointer);
+            let place = place.filter(|_| !self.may_be_unedited(change));
             self.errors.push(error(object, change.id.to_string(), &refusal, place));
             self.seen.insert(refusal.stable_key());
         }
         Ok(())
+    }
+
+    /// Whether an object may seem new only because its build failed before, and no edited file has its kind.
+    fn may_be_unedited(&self, change: &Change) -> bool {
+        let had_gap =
+            |other: &Change| edited_file::is_unknown_effect(&other.id) && !other.before.is_null();
+        change.before.is_null()
+            && (BuildGap::of_target(&self.effect.target).is_some()
+                || self.effect.changes.iter().any(had_gap))
+            && !self
+                .sources
+                .files
+                .iter()
+                .any(|file| file.mentions(&format!("kind: {}", change.id.kind)))
     }
 
     /// A manifest without a valid name or an `apiVersion` is no object of the plan, but a part of its file.

@@ -120,6 +120,11 @@ impl Discovery {
             || self.folders.reaches(path, files)
     }
 
+    /// Whether applications of Flux or Argo CD tell which files of this repository are deployed.
+    pub fn has_applications_of_own_files(&self) -> bool {
+        self.entry_points.as_ref().is_some_and(|found| found.survey.deploys_own_files)
+    }
+
     /// The entry point that has a file and does not build, unless another one reads the file.
     pub fn unbuilt_entry_point_of(&self, path: &str) -> Option<&UnbuiltEntryPoint> {
         if self.entry_points.as_ref().is_some_and(|found| found.reaches(path)) {

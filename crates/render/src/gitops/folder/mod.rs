@@ -20,6 +20,7 @@ use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::helm::{Chart, ChartRelease, Release, Variation, is_schema, placeholder, probe};
 use super::inputs::Inputs;
+use super::kustomize::charts::without_marks;
 use super::kustomize::{Overlay, Place};
 use super::manifests::record;
 use super::program::Tool;
@@ -228,7 +229,8 @@ impl Engine {
         match sources.content()? {
             Content::Absent => Ok(Vec::new()),
             Content::Kustomization(overlay) => {
-                let printed = self.invoke(&overlay.invocation(Tool::Kustomize), "UTC");
+                let printed =
+                    self.invoke(&overlay.invocation(Tool::Kustomize), "UTC").map(without_marks);
                 Ok(overlay.restore_origins(printed.map_err(|error| overlay.restore_names(error))?))
             }
             Content::Chart(chart, release) => self.invoke(&release.invocation(chart), "UTC"),

@@ -11,6 +11,9 @@ use crate::gitops::output::to_file;
 use crate::gitops::tree::{Blob, locate};
 use crate::gitops::value::{Fields, merge, parse, plain};
 
+/// Since version 5.8, Kustomize leaves the namespace of an object with this annotation as it is.
+const FROM_CHART: &str = "internal.config.kubernetes.io/helm-generated";
+
 impl Rewriter<'_> {
     /// The manifests of one chart.
     pub(super) fn inflate(&mut self, entry: &Value) -> Built<Blob> {
@@ -60,6 +63,32 @@ impl Rewriter<'_> {
             ..Release::default()
         };
         let output = engine.helm(&chart, &release.with_capabilities(entry), self.inputs)?;
-        Ok(to_file(&engine.objects(&output)?))
+        let mut objects = engine.objects(&output)?;
+        for object in &mut objects {
+            mark_if_outside(entry.text_or("namespace", "default"), &mut object.value);
+        }
+        Ok(to_file(&objects))
+    }
+}
+
+/// Marks an object that its chart puts outside the namespace of the release.
+fn mark_if_outside(namespace: &str, object: &mut Value) {
+    let field =
+        if object.text("kind") == "Namespace" { "metadata/name" } else { "metadata/namespace" };
+    if object.text_or(field, namespace) != namespace {
+        object.slot("metadata/annotations").put(FROM_CHART, "true");
+    }
+}
+
+/// Removes those marks from the output of an older Kustomize, which does not know them.
+pub(in crate::gitops) fn without_marks(printed: Vec<u8>) -> Vec<u8> {
+    let mark = format!("\n    {FROM_CHART}: \"true\"");
+    match str::from_utf8(&printed) {
+        Ok(text) if text.contains(&mark) => text
+            .replace(&format!("{mark}\n    "), "\n    ")
+            .replace(&format!("\n  annotations:{mark}"), "")
+            .replace(&mark, "")
+            .into_bytes(),
+        Ok(_) | Err(_) => printed,
     }
 }

@@ -5,7 +5,7 @@
 //! that has a copy of every file it names, local or downloaded. A reference that is overlooked then
 //! fails the build, and cannot go unrecorded.
 
-mod charts;
+pub(super) mod charts;
 mod ksops;
 mod names;
 mod origins;
@@ -107,7 +107,7 @@ impl Engine {
             let printed = self
                 .invoke(&overlay.invocation(tool), "UTC")
                 .map_err(|error| self.failure_of(tool, overlay.restore_names(error)))?;
-            parse_documents("the output of Kustomize", &printed)
+            parse_documents("the output of Kustomize", &charts::without_marks(printed))
         })
     }
 

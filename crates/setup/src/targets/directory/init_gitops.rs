@@ -27,7 +27,7 @@ const MAX_LISTED: usize = 5;
 
 /// What Argo CD and Flux deploy from this repository.
 pub(crate) struct Gitops {
-    pub(super) survey: Survey,
+    pub(crate) survey: Survey,
     branches: Vec<String>,
     unreached: Unreached,
     /// Targets for what the applications in an unread repository may deploy.
