@@ -323,22 +323,8 @@ impl MergeJob<'_> {
         if records.is_none()
             || rule_history::ensure_approved_since(tree, base, since.as_ref(), session).is_err()
         {
-            let head = self.head()?;
-            rule_history::ensure_approved(tree, base, since.as_ref(), session).map_err(
-                |refusal| {
-                    if refusal.code() != Code::ApprovalRequired
-                        || rule_history::ensure_approved(tree, &head, since.as_ref(), session)
-                            .is_err()
-                    {
-                        return refusal;
-                    }
-                    let message =
-                        "the configuration before this merge was not approved; nothing was applied";
-                    WorkflowError::new(refusal.code(), message).because_all(refusal.causes()).hint(
-                        "this merge brings an approved one back, so later merges are applied again",
-                    )
-                },
-            )?;
+            rule_history::ensure_approved(tree, base, since.as_ref(), session)
+                .map_err(|refusal| self.with_later_approval(refusal, since.as_ref(), session))?;
         }
         let checked = check(self.inputs(RecordPlace::of(records)), session)?;
         let Err(refusal) = checked.verdict().map(drop) else { return Ok(checked) };
@@ -363,6 +349,31 @@ impl MergeJob<'_> {
             return Err(refusal.because(cause).without_hints().hint(hint));
         }
         Ok(checked)
+    }
+
+    /// Gives the refusal of a configuration another way on, if this merge or a later one has mended it.
+    fn with_later_approval(
+        &self,
+        refusal: WorkflowError,
+        since: Option<&ObjectId>,
+        session: &mut Session<'_>,
+    ) -> WorkflowError {
+        let mut is_approved = |commit: &ObjectId| {
+            refusal.code() == Code::ApprovalRequired
+                && rule_history::ensure_approved(self.tree, commit, since, session).is_ok()
+        };
+        let hint = if self.head().is_ok_and(|head| is_approved(&head)) {
+            "this merge brings an approved one back, so later merges are applied again".to_owned()
+        } else if protected_tip(self.tree).ok().flatten().is_some_and(|tip| is_approved(&tip)) {
+            format!(
+                "the configuration is approved by now, but this merge needs a new plan: on a new branch, run `countersign plan --base {}`, and merge that plan with its approvals",
+                self.base
+            )
+        } else {
+            return refusal;
+        };
+        let message = "the configuration before this merge was not approved; nothing was applied";
+        WorkflowError::new(refusal.code(), message).because_all(refusal.causes()).hint(hint)
     }
 
     /// The plan with its follow-ups; `None` if the check has refused it. The approvals of a plan may have

@@ -117,7 +117,10 @@ pub(crate) fn ensure_approved_since(
     paths.dedup();
     let line = history::line_after(tree, since, tip)?;
     let history = History::of_paths(tree, since, &Vec::from_iter(&line), &paths, session.now())?;
-    let head = repository.head()?.unwrap_or_else(|| tip.clone());
+    let head = match repository.head()? {
+        Some(head) if !repository.is_ancestor(&head, tip)? => head,
+        Some(_) | None => tip.clone(),
+    };
     let mut search = Search::new(tree, &history.records, head)?;
     if let Some(since) = since {
         search.judge_version(since, session)?;
