@@ -12,9 +12,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use countersign_change::request::ReadState;
 use countersign_change::request::protected_name;
-use countersign_commands::diff::{
-    self, Checkout, Diff, Range, Rules, TreeComparer, TypedCommand, judge_history,
-};
+use countersign_commands::diff::{self, Checkout, Diff, Range, Rules, TreeComparer, TypedCommand};
 use countersign_commands::session::is_yes;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
@@ -157,7 +155,7 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
         rules.use_command(command.to_target(&session.workflow())?)?;
     }
     if let Some(count) = args.history {
-        return run_history(args, count.get(), rules, session);
+        return history::run(args, count.get(), rules, session);
     }
     let args = &args.with_base_of_job(session);
     let input = args.input(&rules, session)?;
@@ -400,41 +398,6 @@ fn compare(
                 )?;
             }
             return Ok(diff);
-        }
-        rules.allow_downloads();
-    }
-}
-
-fn run_history(
-    args: &DiffArgs,
-    count: usize,
-    mut rules: Rules,
-    session: &mut Session<'_, '_>,
-) -> Result<Code, WorkflowError> {
-    if matches!(session.options().output, OutputFormat::Html) {
-        return Err(WorkflowError::new(Code::Usage, "--history writes no HTML")
-            .hint("use text, markdown or json"));
-    }
-    let checkout = Checkout::open(&session.workflow())?;
-    let tip = checkout.resolve(&args.first.clone().unwrap_or_default().to_string_lossy())?;
-    if !rules.is_project() {
-        targets::discover_at(&checkout, &tip, &mut rules, &mut session.workflow())?;
-    }
-    rules.confirm_commands(&checkout, None, &mut session.workflow())?;
-    let not_deployed = targets::not_deployed_at(&checkout, &tip, &rules)?;
-    loop {
-        let history = judge_history(
-            &checkout,
-            &tip,
-            count,
-            &rules,
-            &not_deployed,
-            targets::rules_for_change,
-            &mut session.workflow(),
-        )?;
-        if !is_download_wanted(&history.missing_downloads, &history.withheld_downloads, session)? {
-            history::print(&history, session);
-            return Ok(Code::Ok);
         }
         rules.allow_downloads();
     }

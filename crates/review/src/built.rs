@@ -139,6 +139,7 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                 .push(vec![Span::text("Kept because "), Span::prose(text(record, "/reason"))]);
         }
         (None, Some(cause)) => {
+            let cause = if unbuilt::is_unbuilt(effect, change) { Cause::Unbuilt } else { cause };
             let [owner, new_owner] =
                 [&change.before, &change.after].map(|side| marks::owner(side).to_owned());
             // An application is harmless by itself, but its objects go with it.

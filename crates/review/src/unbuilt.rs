@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::{Certainty, Change, Class, Effect};
 use countersign_plan::built::marks::{self, Cause};
+use countersign_plan::diff;
 
 use super::Detail;
 use super::built::name_application;
@@ -14,7 +15,17 @@ use crate::verb::Verb;
 
 /// Whether a change is that of such an object.
 pub(super) fn is_unbuilt(effect: &Effect, change: &Change) -> bool {
-    effect.target.is_entry_point() && Cause::of(&change.before) == Some(Cause::Unbuilt)
+    let cause = Cause::of(&change.before).filter(|_| effect.target.is_entry_point());
+    cause == Some(Cause::Unbuilt)
+        || (cause == Some(Cause::Moved) && only_seems_moved(effect, change))
+}
+
+/// Whether another application has the same object, and its owner lacks it because its build is broken.
+fn only_seems_moved(effect: &Effect, change: &Change) -> bool {
+    effect.build_errors().any(|error| error.subject == marks::owner(&change.before))
+        && diff::fields(&change.before, &change.after)
+            .iter()
+            .all(|field| marks::is_mark(&field.path))
 }
 
 /// Takes out what only holds for a real deletion.

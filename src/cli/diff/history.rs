@@ -1,15 +1,18 @@
-//! Prints what `diff --history` has found.
+//! Runs `diff --history`, and prints what it has found.
 
-use countersign_commands::diff::{CommitVerdict, History};
+use countersign_commands::diff::{Checkout, CommitVerdict, History, Rules, judge_history};
 use countersign_commands::session::masker;
+use countersign_core::document::exit_code::Code;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::ObjectId;
+use countersign_project::workflow_error::WorkflowError;
 use countersign_review::sanitize::sanitize_prose;
 use countersign_terminal::options::OutputFormat;
 use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
 use super::report::{list, quote};
+use super::{DiffArgs, is_download_wanted, targets};
 
 /// How many commits are named.
 const RISKIEST: usize = 10;
@@ -53,7 +56,42 @@ impl Outcome {
     }
 }
 
-pub(super) fn print(history: &History, session: &mut Session<'_, '_>) {
+pub(super) fn run(
+    args: &DiffArgs,
+    count: usize,
+    mut rules: Rules,
+    session: &mut Session<'_, '_>,
+) -> Result<Code, WorkflowError> {
+    if matches!(session.options().output, OutputFormat::Html) {
+        return Err(WorkflowError::new(Code::Usage, "--history writes no HTML")
+            .hint("use text, markdown or json"));
+    }
+    let checkout = Checkout::open(&session.workflow())?;
+    let tip = checkout.resolve(&args.first.clone().unwrap_or_default().to_string_lossy())?;
+    if !rules.is_project() {
+        targets::discover_at(&checkout, &tip, &mut rules, &mut session.workflow())?;
+    }
+    rules.confirm_commands(&checkout, None, &mut session.workflow())?;
+    let not_deployed = targets::not_deployed_at(&checkout, &tip, &rules)?;
+    loop {
+        let history = judge_history(
+            &checkout,
+            &tip,
+            count,
+            &rules,
+            &not_deployed,
+            targets::rules_for_change,
+            &mut session.workflow(),
+        )?;
+        if !is_download_wanted(&history.missing_downloads, &history.withheld_downloads, session)? {
+            print(&history, session);
+            return Ok(Code::Ok);
+        }
+        rules.allow_downloads();
+    }
+}
+
+fn print(history: &History, session: &mut Session<'_, '_>) {
     let masker = masker::for_context(session);
     match session.options().output {
         OutputFormat::Json => session.print_json(&json(history, &masker)),

@@ -17,6 +17,7 @@ use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::change::Change;
+use countersign_verify::rules::TRUST_FILE;
 
 use super::check::{
     CheckInputs, RecordPlace, RequestCheck, Stage, check_new_rules, load_new_rules,
@@ -229,7 +230,8 @@ fn examine_plans(
             Change::is_meant(&files.bytes).then(|| Change::parse(&files.bytes).ok()).flatten();
         let is_about_rules = changes.rules.iter().any(|rule| {
             paths.contains(rule)
-                || change.as_ref().is_some_and(|change| !change.edits_of(rule).is_empty())
+                || (rule.ends_with(TRUST_FILE)
+                    && change.as_ref().is_some_and(|change| !change.edits_of(rule).is_empty()))
         });
         let brought = revocations.brought.filter(|_| is_about_rules);
         let revoked = Revocations { brought, ..revocations }.remove_from(&mut files.attestations);

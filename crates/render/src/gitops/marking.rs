@@ -178,16 +178,10 @@ impl<'t, 'd> Marker<'t, 'd> {
         }
         let object = read(file)?;
         let mut deleting = owners.iter().filter(|owner| !is_kept_definition(file, owner));
-        let mut risk = deleting.find_map(|owner| match still_has(owner) {
+        let risk = deleting.find_map(|owner| match still_has(owner) {
             true => self.transition.recreation_risk(&object, owner),
             false => self.transition.move_risk(&object, owner),
         });
-        // A review folds what is merely not built, and must not fold an edit with it.
-        if let Some(risk) = risk.as_mut().filter(|risk| risk.cause == Cause::Unbuilt)
-            && file.text != new_file.text
-        {
-            risk.cause = Cause::Moved;
-        }
         if risk.is_none() && !marks_edit {
             return Ok(());
         }

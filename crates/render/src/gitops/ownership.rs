@@ -171,7 +171,6 @@ impl<'d> Transition<'d> {
     pub(super) fn move_risk(&self, object: &Value, owner: &Node) -> Option<Risk> {
         match self.fate(object, owner) {
             Fate::LeftBehind(_) => None,
-            Fate::AtRisk(risk @ Risk { cause: Cause::Unbuilt, .. }) => Some(risk),
             Fate::Deleted | Fate::AtRisk(_) => Some(Risk::new(Cause::Moved, owner)),
         }
     }

@@ -333,6 +333,8 @@ fn a_key_that_no_reader_names_can_go() {
     table.row("read", &dropped(reading("old")), "O~", ".");
     let all = with(reading("kept"), "/envFrom", json!([{"secretRef": {"name": "login"}}]));
     table.row("all", &dropped(all), "O~", ".");
+    let by_driver = with(reading("kept"), "/nodePublishSecretRef", json!({"name": "login"}));
+    table.row("driver", &dropped(by_driver), "O~", ".");
     table.row("unknown", &dropped(json!({})), "O~", ".");
     table.end();
 }

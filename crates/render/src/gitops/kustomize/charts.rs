@@ -7,7 +7,7 @@ use super::Place;
 use super::references::Rewriter;
 use crate::gitops::failure::Built;
 use crate::gitops::helm::Release;
-use crate::gitops::output::to_file;
+use crate::gitops::output::{Object, to_file};
 use crate::gitops::tree::{Blob, locate};
 use crate::gitops::value::{Fields, merge, parse, plain};
 
@@ -64,23 +64,18 @@ impl Rewriter<'_> {
         };
         let output = engine.helm(&chart, &release.with_capabilities(entry), self.inputs)?;
         let mut objects = engine.objects(&output)?;
-        for object in &mut objects {
-            mark_if_outside(entry.text_or("namespace", "default"), &mut object.value);
+        for Object { value, .. } in &mut objects {
+            // A release without a namespace gets that of a kustomization further up.
+            if entry.has("namespace") || value.text_or("metadata/namespace", "default") != "default"
+            {
+                value.slot("metadata/annotations").put(FROM_CHART, "true");
+            }
         }
         Ok(to_file(&objects))
     }
 }
 
-/// Marks an object that its chart puts outside the namespace of the release.
-fn mark_if_outside(namespace: &str, object: &mut Value) {
-    let field =
-        if object.text("kind") == "Namespace" { "metadata/name" } else { "metadata/namespace" };
-    if object.text_or(field, namespace) != namespace {
-        object.slot("metadata/annotations").put(FROM_CHART, "true");
-    }
-}
-
-/// Removes those marks from the output of an older Kustomize, which does not know them.
+/// Removes that annotation from the output of an older Kustomize, which does not know it.
 pub(in crate::gitops) fn without_marks(printed: Vec<u8>) -> Vec<u8> {
     let mark = format!("\n    {FROM_CHART}: \"true\"");
     match str::from_utf8(&printed) {

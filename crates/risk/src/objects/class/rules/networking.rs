@@ -54,12 +54,15 @@ fn check_listeners(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-/// Other certificates or options of TLS let nobody else in.
+/// Other certificates or further options of TLS let nobody else in.
 fn is_same_entrance(old: &Value, new: &Value) -> bool {
     let [old_fields, new_fields] =
         [old, new].map(|listener| members(listener, "").filter(|(field, _)| *field != "tls"));
     let client_check = "/tls/frontendValidation";
-    old_fields.eq(new_fields) && old.pointer(client_check) == new.pointer(client_check)
+    let mut options = members(old, "/tls/options");
+    old_fields.eq(new_fields)
+        && options.all(|option| members(new, "/tls/options").any(|kept| kept == option))
+        && old.pointer(client_check) == new.pointer(client_check)
 }
 
 /// How a listener stops serving what it did; `None` if it only serves more.

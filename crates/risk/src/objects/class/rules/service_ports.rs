@@ -111,7 +111,8 @@ fn check_target(context: &RuleContext<'_>, port: i64, sides: [&Value; 2], out: &
         && is.iter().all(is_declared)
         && !was.is_empty()
         && !was.iter().any(is_declared);
-    let probes_follow = !pods_follow && probes_move(context, &old, &new);
+    let probes_follow =
+        !pods_follow && !was.iter().any(is_declared) && probes_move(context, &old, &new);
     if probes_follow {
         out.leave_to_people();
     }

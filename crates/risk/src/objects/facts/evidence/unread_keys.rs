@@ -31,21 +31,19 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
         .filter(|(_, object)| has_text(object, &|text| text == secret.name))
         .collect();
     // A reader that names no key takes all of them, or those that its program knows.
-    let is_served = |(node, object): &(&Node<'_>, &Value)| {
-        let takes_all =
-            node.workload.is_some() && walk(object).any(|part| is_whole(part, &secret.name));
+    let is_served = |(_, object): &(&Node<'_>, &Value)| {
+        let takes_all = walk(object).any(|part| is_whole(part, &secret.name));
         !takes_all && names_any(object, &kept) && !names_any(object, &lost)
     };
     let (witness, _) = readers.first().filter(|_| readers.iter().all(is_served))?;
     Some(Evidence::KeysUnread.edge(&change.id, witness.id))
 }
 
-/// Whether a part of a pod takes all keys of a Secret, as variables or as files.
+/// Whether a part of an object names a Secret, and no key of it.
 fn is_whole(part: &Value, secret: &str) -> bool {
-    let is_mounted =
-        [text(part, "/secret/secretName"), text(part, "/secret/name")].contains(&secret);
-    text(part, "/secretRef/name") == secret
-        || (is_mounted && list(part, "/secret/items").is_empty())
+    members(part, "").any(|(_, value)| value == secret)
+        && part.get("key").is_none()
+        && list(part, "/items").is_empty()
 }
 
 /// `None` for other kinds, and if a template makes other keys of them.
