@@ -9,9 +9,15 @@ deny contains object.union({"id": "escalation"}, denial) if {
 	some change in input.effect.changes
 	"escalation" in change.flags
 	not lib.allows(change, settings.escalation_allowed)
-	says := sprintf("grants permissions that allow a takeover of %s; grant narrower ones if you can", [takeover_of(change)])
+	says := sprintf("%s permissions that allow a takeover of %s; grant narrower ones if you can", [grants(change), takeover_of(change)])
 	denial := lib.denial(change, says, "escalation_allowed", lib.setting_name(change))
 }
+
+# A binding is also flagged if the rules of its role are not known.
+grants(change) := "may grant" if {
+	not change.after.roleRef.name in {"admin", "cluster-admin", "edit"}
+	endswith(change.resource.kind, "RoleBinding")
+} else := "grants"
 
 # The accounts of a system namespace control the cluster.
 takeover_of(change) := "what runs in its namespace" if {

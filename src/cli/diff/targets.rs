@@ -16,7 +16,7 @@ use countersign_project::git::{Difference, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::environment::{environment_in, or_default};
 use countersign_render::discovery::names::unique_name;
-use countersign_render::discovery::repository::RepositoryFiles;
+use countersign_render::discovery::repository::{RepositoryFiles, is_retired};
 use countersign_setup::init::default_not_deployed;
 use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
@@ -268,6 +268,9 @@ impl Side {
         let tables = discovery.toml(&default, module_tables(&discovery, &default));
         let mut config =
             Config::parse(&format!("name = \"diff\"\n{tables}")).map_err(WorkflowError::general)?;
+        retain_targets(&mut config, |target| {
+            target.as_directory().is_none_or(|directory| !is_retired(directory.path.as_str()))
+        });
         if discovery.has_applications_of_own_files() {
             // A manifest that they do not list may be a sample or a dump, so it is shown as text.
             retain_targets(&mut config, |target| {
@@ -312,27 +315,39 @@ fn is_split_up(target: &Target, files: &RepositoryFiles) -> bool {
     kustomizations.peek().is_some() && kustomizations.all(|(directory, _)| !directory.is_empty())
 }
 
-/// A root Application that moves is still the same cluster. As two targets, all its objects would seem to
-/// go and come. Without them, the edits are shown as text, and count as not understood.
+/// A root whose files all move to others is still the same cluster. As several targets, its objects would
+/// seem to go and come. Without them, the edits are shown as text, and count as not understood.
 fn drop_moved_entry_points(after: &mut Config, before: &mut Config, differences: &[Difference]) {
-    let only_in = |config: &Config, other: &Config| -> Vec<TargetPath> {
-        let own = entry_points(config).filter(|path| entry_points(other).all(|kept| kept != *path));
-        own.cloned().collect()
-    };
-    let (gone, added) = (only_in(before, after), only_in(after, before));
-    let ([old], [new]) = (gone.as_slice(), added.as_slice()) else { return };
-    let below = |directory: &TargetPath| {
+    let names_below = |directory: &TargetPath, is_wanted: fn(&Difference) -> bool| {
         let prefix = directory.prefix();
-        differences.iter().filter(move |file| file.path.starts_with(&prefix))
+        let files =
+            differences.iter().filter(|file| is_wanted(file) && file.path.starts_with(&prefix));
+        BTreeSet::from_iter(files.map(|file| split(&file.path).1))
     };
-    let arrived: BTreeSet<&ObjectId> =
-        below(new).filter_map(|file| file.after.as_ref()?.id.as_ref()).collect();
-    let deleted = below(old).filter(|file| file.after.is_none());
-    let left = Vec::from_iter(deleted.filter_map(|file| file.before.as_ref()?.id.as_ref()));
-    let is_same_place = environment_in(old.as_str()) == environment_in(new.as_str());
-    if is_same_place && !left.is_empty() && left.iter().all(|content| arrived.contains(content)) {
-        retain_targets(before, |target| entry_point(target) != Some(old));
-        retain_targets(after, |target| entry_point(target) != Some(new));
+    let mut moved = Vec::new();
+    for old in entry_points(before).filter(|old| entry_points(after).all(|kept| kept != *old)) {
+        let left = names_below(old, |file| file.after.is_none());
+        let mut arrived = names_below(old, |file| file.before.is_none());
+        let mut involved = vec![old.clone()];
+        for new in entry_points(after) {
+            let added = names_below(new, |file| file.before.is_none());
+            if environment_in(old.as_str()) == environment_in(new.as_str())
+                && !added.is_disjoint(&left)
+            {
+                arrived.extend(added);
+                involved.push(new.clone());
+            }
+        }
+        if involved.len() > 1 && left.is_subset(&arrived) {
+            moved.append(&mut involved);
+        }
+    }
+    let is_moved =
+        |path: &TargetPath| moved.iter().any(|root| is_within(path.as_str(), root.as_str()));
+    for config in [before, after] {
+        retain_targets(config, |target| {
+            target.as_directory().is_none_or(|directory| !is_moved(&directory.path))
+        });
     }
 }
 

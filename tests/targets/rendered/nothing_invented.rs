@@ -428,3 +428,37 @@ fn a_chart_keeps_another_namespace_where_kustomize_lets_it() {
         without_project(&files[..4]).ok(&with_programs(&format!("{edit}; cs -q diff -o json")));
     assert!(json.contains("ConfigMap") && !json.contains("helm-generated"), "{json}");
 }
+
+#[test]
+fn a_secret_number_is_hidden_although_helm_prints_it_with_an_exponent() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\ndata: {a: {{ .Values.word | toString | b64enc }} }\n";
+    let team = without_project(&[
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "word: zebra\n"),
+        ("web/templates/a.yaml", secret),
+    ]);
+    let json =
+        team.ok(&with_programs("echo 'word: 91827364' >web/values.yaml; cs -q diff -o json"));
+    assert!(json.contains("+word:") && !json.contains("1827364"), "{json}");
+}
+
+#[test]
+fn a_root_that_joins_another_deletes_nothing() {
+    let other = application("path: b").replace("name: app", "name: other");
+    let team = without_project(&[
+        ("one/a.yaml", &application("path: a")),
+        ("two/b.yaml", &other),
+        ("a/claim.yaml", CLAIM),
+        ("b/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "git mv one/a.yaml two; echo '# Moved.' >>two/a.yaml");
+    assert!(text.contains("Moved: one/a.yaml") && !text.contains("to destroy"), "{text}");
+    assert_eq!(team.run(&with_programs("cs diff --fail-on outage")).0, 1);
+}
+
+#[test]
+fn an_archived_chart_is_not_rendered() {
+    let team = without_project(&[("web/Chart.yaml", CHART), ("web/templates/a.yaml", SIZE)]);
+    let text = review(&team, "mkdir 00_archive; git mv web 00_archive");
+    assert!(text.contains("1 to destroy") && !text.contains("to add"), "{text}");
+}

@@ -274,3 +274,14 @@ fn a_new_key_that_the_chart_does_not_use_is_a_warning() {
         assert_eq!(beside_an_effect["warnings"].to_string(), "[]");
     }
 }
+
+#[test]
+fn the_mask_of_a_secret_is_not_validated() {
+    let team = Team::new("", &[("clusters/prod/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
+    team.write(
+        "unlisted.yaml",
+        "apiVersion: v1\nkind: Secret\nmetadata: {name: a, namespace: shop}\ndata: {a: c2FtcGxl}\n",
+    );
+    let text = team.ok(&with_programs("cs -q diff"));
+    assert!(text.contains("Secret shop/a") && !text.contains("base64"), "{text}");
+}

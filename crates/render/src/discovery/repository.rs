@@ -185,3 +185,11 @@ fn list_folder(folder: &Folder, prefix: &str, depth: usize) -> BTreeSet<String> 
     }
     paths
 }
+
+/// Whether the first directory of a path has a name like `_archive` or `00-obsolete`. Further down, that may
+/// be the name of an application.
+pub fn is_retired(path: &str) -> bool {
+    let first = path.split('/').next().unwrap_or_default();
+    let name = first.trim_start_matches(|letter: char| !letter.is_alphabetic());
+    matches!(name, "archive" | "archived" | "deprecated" | "obsolete")
+}

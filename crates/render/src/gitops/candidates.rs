@@ -18,7 +18,7 @@ use super::tree::{Tree, join, locate};
 use super::unknown::declares_applications;
 use super::value::Fields;
 use crate::discovery::environment::environment_in;
-use crate::discovery::repository::ancestors_and_root;
+use crate::discovery::repository::{ancestors_and_root, is_retired};
 
 /// A folder or file that has applications.
 pub(super) struct Candidate {
@@ -31,7 +31,7 @@ impl Engine {
     /// The files of the project that declare applications, with their controllers.
     fn declarations<'t>(&self, tree: &'t Tree) -> Built<BTreeMap<&'t String, Renderer>> {
         let files = tree.own_files().filter(|(path, _)| {
-            path.starts_with(&self.setup.prefix)
+            path.strip_prefix(&self.setup.prefix).is_some_and(|inner| !is_retired(inner))
                 && object::is_manifest_name(path)
                 && !self.is_plan_file(path)
                 && !path.split('/').any(|name| name.starts_with('.'))

@@ -84,6 +84,10 @@ pub fn secret_values(object: &Value) -> Vec<String> {
         let decoded = STANDARD.decode(encoded.replace('\n', "")).unwrap_or_default();
         values.extend([encoded.to_owned(), String::from_utf8_lossy(&decoded).into_owned()]);
     }
+    // Helm prints the number 91827364 of a values file as 9.1827364e+07.
+    let exponents = values.iter().filter(|value| value.contains("e+"));
+    let numbers = Vec::from_iter(exponents.filter_map(|value| value.parse::<f64>().ok()));
+    values.extend(numbers.iter().map(f64::to_string));
     values
 }
 

@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::json::text;
+use countersign_manifest::secret_values;
 use serde_json::Value;
 
 pub(crate) use self::custom::CustomKind;
@@ -200,7 +201,8 @@ fn is_encrypted(object: &Value) -> bool {
 }
 
 /// Whether the API server gets another text in place of this one: from Flux, envsubst, Helm, the
-/// Argo CD Vault plugin or `sops`, or because a build here cannot know the value.
+/// Argo CD Vault plugin or `sops`, or because a build here cannot know the value, or a plan masks it.
 pub(crate) fn is_placeholder(text: &str) -> bool {
     ["${", "$(", "{{", "<path:", "ENC[", UNKNOWN].iter().any(|mark| text.contains(mark))
+        || secret_values::is_placeholder(&Value::from(text))
 }

@@ -69,7 +69,7 @@ impl<'d> Describer<'d> {
         // An unread file makes the certainty of a change unknown, which must not read as more certain.
         let reasons = assessment.into_iter().flat_map(|assessment| &assessment.reasons);
         let mut worst = reasons.filter(|reason| reason.class == item.class);
-        description.risk.is_only_possible |= item.class == Class::Outage
+        description.risk.is_only_possible |= item.class >= Class::Outage
             && worst.clone().any(|reason| reason.certainty == Certainty::Possible)
             && worst.all(|reason| reason.certainty != Certainty::Certain);
         // Git has the old ciphertext.

@@ -97,6 +97,12 @@ pub(super) fn danger(
         _ if risk.class == Class::Outage && risk.is_only_possible => {
             ("OUTAGE (possible)".to_owned(), worst)
         }
+        // A deletion is certain, even where its loss is not.
+        (Some(word @ "DATA-LOSS"), _)
+            if risk.is_only_possible && object.description.verb == Verb::Update =>
+        {
+            (format!("{word} (possible)"), worst)
+        }
         (Some(word), _) => (word.to_owned(), worst),
         (None, Some(blocked)) => (REFUSAL.to_owned(), blocked),
         (None, None) => (labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase(), worst),
