@@ -33,6 +33,9 @@ static OTHER_JOB: LazyLock<Regex> = LazyLock::new(|| {
     .unwrap()
 });
 
+static APPROVE_AGAIN: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"approve pull request (\d+) again").unwrap());
+
 /// The advice for a committed plan that is not applied.
 static NEW_APPROVAL: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"(plans/\S+) is merged, and not applied: merge a new approval").unwrap()
@@ -141,6 +144,13 @@ impl World {
                         }
                     }
                     self.collect_approvals(number);
+                    for call in APPROVE_AGAIN.captures_iter(&unwrapped(&said)) {
+                        // The records of the merge may be those of a pull request with the same diff.
+                        let named = call[1].parse().unwrap();
+                        if self.landing_of(named).is_err() {
+                            self.collect_approvals(named);
+                        }
+                    }
                 }
                 self.run_job(*index)?;
                 let landing = &self.landings[*index];

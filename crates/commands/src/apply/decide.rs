@@ -8,6 +8,7 @@ use countersign_directory::preview::drifted_files;
 use countersign_gate::request::{ExaminedPlan, RequestCheck, UncoveredFile};
 use countersign_gate::{OfflineChecks, Refusal, Submission, freeze};
 use countersign_manifest::document::effect::{FileChange, SourceScope};
+use countersign_manifest::document::operation::Action;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::document::receipt::Outcome;
 use countersign_plan::{Plan, rebase};
@@ -228,7 +229,12 @@ impl MergeJob<'_> {
             && is_written_after_merge(document, &self.trusted.config);
         let without = supersession.replaced_operations();
         let mut ready = signed.queued(request);
-        ready.new_plan_hint = is_made_of_edits.then(|| new_plan_hint(document, &origin));
+        ready.is_made_of_edits = is_made_of_edits;
+        ready.new_plan_hint = if is_made_of_edits {
+            Some(new_plan_hint(document, &origin))
+        } else {
+            hint_without_edits(name, document, &self.trusted.config)
+        };
         let omitted = signed.follow_up().map(|own| &own.entry.without);
         if omitted.is_none() || omitted != without.as_ref() {
             ready.stale = supersession.refuse(document, &origin).err();
@@ -331,6 +337,19 @@ pub(super) fn hint_if_ended(name: &str, outcome: Outcome) -> Option<String> {
         }
     };
     Some(format!("plans/{} {what}, so there is nothing to resume", shell_quote(name)))
+}
+
+/// For a stale plan that has whole manifests, and whose edits came with another merge, if it has any.
+/// `plan --again` would propose those manifests, although Git may have newer ones.
+fn hint_without_edits(name: &str, plan: &PlanDocument, config: &Config) -> Option<String> {
+    let mut actions = plan.proposal.operations.iter().map(|operation| &operation.action);
+    let has_manifests = actions.any(|action| matches!(action, Action::Apply(_)));
+    (has_manifests && is_written_after_merge(plan, config)).then(|| {
+        format!(
+            "on a new branch, delete plans/{}, since Git may have newer manifests; if its change is still missing, repeat the command that planned it, and merge that with its approvals",
+            shell_quote(name)
+        )
+    })
 }
 
 /// Writes a follow-up into `plans/` of the job's work tree, for its apply.

@@ -35,7 +35,9 @@ pub(super) struct ReadyPlan {
     pub(super) stale: Option<WorkflowError>,
     /// What a follow-up would be made of, if it can have one.
     pub(super) remainder: Option<Remainder>,
-    /// How a person plans it again, if it was made from the edits of a merge.
+    /// Whether it was made from the edits of its merge.
+    pub(super) is_made_of_edits: bool,
+    /// How a person plans it again, unless `plan --again` does.
     pub(super) new_plan_hint: Option<String>,
     /// Whether it is a follow-up.
     pub(super) is_follow_up: bool,
@@ -205,6 +207,7 @@ impl ReadyPlan {
             waits: matches!(result, TargetState::Applied | TargetState::Unchanged) && !is_emergency,
             stale: None,
             remainder: None,
+            is_made_of_edits: false,
             new_plan_hint: None,
             is_follow_up: false,
             rules: FollowUpRules::OfMerge,
@@ -273,7 +276,7 @@ impl ReadyPlan {
         let retry = if is_over { Retry::IsUseless } else { Retry::MayHelp };
         let outcome = TargetOutcome {
             can_be_retried: !is_over,
-            needs_new_plan: is_stale && self.new_plan_hint.is_some(),
+            needs_new_plan: is_stale && self.is_made_of_edits,
             ..self.outcome(TargetState::Failed)
         };
         Setback { error, outcome, retry }
@@ -311,7 +314,7 @@ impl ReadyPlan {
             error: WorkflowError::new(Code::NotApplyable, message).hint(hint),
             outcome: TargetOutcome {
                 can_be_retried: retry == Retry::MayHelp,
-                needs_new_plan: retry == Retry::IsUseless && self.new_plan_hint.is_some(),
+                needs_new_plan: retry == Retry::IsUseless && self.is_made_of_edits,
                 waits_for: Some(earlier.to_owned()),
                 ..self.outcome(TargetState::Waiting)
             },

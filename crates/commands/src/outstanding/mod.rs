@@ -268,6 +268,16 @@ pub(crate) fn new_plan_hint(plan: &PlanDocument, merge: &Merge) -> String {
     format!("on a new branch, run {command}, and merge that plan with its approvals")
 }
 
+impl OutstandingPlan {
+    /// It is named, because a merge may have got the records of another pull request with the same diff.
+    fn place_of_signatures(&self) -> String {
+        match Vec::from_iter(&self.merge.requests).as_slice() {
+            [only] => format!("pull request {}", Untrusted::name(*only)),
+            _ => "its pull request".to_owned(),
+        }
+    }
+}
+
 /// The plan, its merge and the next step, in one line.
 impl fmt::Display for OutstandingPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -293,7 +303,8 @@ impl fmt::Display for OutstandingPlan {
             ),
             State::Unapplied => write!(
                 f,
-                "{plan} is merged, and not applied: see `countersign status --requests`, approve its pull request again if it waits, and run its job again."
+                "{plan} is merged, and not applied: see `countersign status --requests`, approve {} again if it waits, and run its job again.",
+                self.place_of_signatures()
             ),
         }?;
         write!(f, " Merge: {:.12}", self.merge.last.as_str())?;
