@@ -346,10 +346,10 @@ fn routes_are_compared_by_the_listeners_that_serve_them() {
     let (name, at) =
         ("gateway.networking.k8s.io/HTTPRoute/shop/x", "/spec/parentRefs/0/sectionName");
     let moved = edge(None).update(name, at, json!("https"));
-    table.row("HTTP is dropped", &moved, "O~", "exposure");
+    table.row("HTTP is dropped", &moved, "O~", "");
     let filter = json!({"type": "RequestRedirect", "requestRedirect": {"scheme": "https"}});
     let redirect = named(route(Some("http"), json!({"filters": [filter]})), "redirect");
-    table.row("HTTP is redirected", &moved.create(redirect), "M!", "exposure");
+    table.row("HTTP is redirected", &moved.create(redirect), "M!", "");
     table.end();
 }
 

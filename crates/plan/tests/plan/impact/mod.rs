@@ -5,6 +5,7 @@ mod alarms;
 mod cloud_alarms;
 mod content;
 mod differences;
+mod entrances;
 mod evidence;
 mod mesh;
 mod neighbors;

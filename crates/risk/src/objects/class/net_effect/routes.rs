@@ -25,15 +25,17 @@ const PASSIVE_FILTERS: [&str; 4] =
 /// Requests that are routed alike.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::objects::class) struct Entrance {
-    /// The class of an Ingress, or the Gateway and listener of a route.
+    /// The class of an Ingress, or the Gateway of a route.
     pub(in crate::objects::class) parent: String,
+    /// The name and port of a listener, each after a slash. Empty for all listeners.
+    pub(in crate::objects::class) listener: String,
     /// Empty for every host.
     host: String,
     path: String,
     /// Whether `path` also matches what lies below it.
     is_prefix: bool,
     /// The other requirements of a match, such as headers, as JSON.
-    conditions: String,
+    pub(in crate::objects::class) conditions: String,
 }
 
 impl Entrance {
@@ -42,6 +44,8 @@ impl Entrance {
         // A regular expression cannot be quoted, but its plain start can.
         let start = self.path.split(['(', '[', '^', '$', '?']).next().unwrap_or_default();
         let rest = if start.len() < self.path.len() { "... (a pattern)" } else { "" };
+        let is_conditional = rest.is_empty() && !self.conditions.is_empty();
+        let rest = if is_conditional { " (for certain requests)" } else { rest };
         format!("{}{rest}", quote::name(&format!("{}{start}", self.host)))
     }
 
@@ -52,14 +56,23 @@ impl Entrance {
         paths.extend(above.map(|path| (path, true)));
         let wildcard = self.host.split_once('.').map(|(_, domain)| format!("*.{domain}"));
         let hosts = [Some(self.host.clone()), wildcard, Some(String::new())].into_iter().flatten();
-        hosts.flat_map(move |host| {
+        let places = hosts.flat_map(move |host| {
             paths.clone().into_iter().map(move |(path, is_prefix)| Self {
                 host: host.clone(),
                 path: path.to_owned(),
                 is_prefix,
                 ..self.clone()
             })
-        })
+        });
+        let matches = places.flat_map(|place| place.and_without(|wider| &mut wider.conditions));
+        matches.flat_map(|wanted| wanted.and_without(|wider| &mut wider.listener))
+    }
+
+    /// This entrance, and then the same without a requirement, if it has that.
+    fn and_without(self, requirement: fn(&mut Self) -> &mut String) -> impl Iterator<Item = Self> {
+        let mut wider = self.clone();
+        let had_it = !std::mem::take(requirement(&mut wider)).is_empty();
+        std::iter::once(self).chain(had_it.then_some(wider))
     }
 }
 
@@ -179,6 +192,7 @@ impl Routes {
             let treatment = other.map(|(_, value)| value.to_string()).collect();
             let entrance = Entrance {
                 parent: ingress_class(ingress).to_owned(),
+                listener: String::new(),
                 host: host.to_owned(),
                 path: non_empty(text(path, "/path"), "/").to_owned(),
                 is_prefix: text(path, "/pathType") != "Exact",
@@ -224,13 +238,13 @@ fn family(change: &ChangeView<'_>, side: Side) -> String {
 }
 
 fn gateway_route_table(route: &Value, namespace: &str) -> Option<RoutingTable> {
-    let mut parents: Vec<String> = list(route, "/spec/parentRefs")
+    let mut parents: Vec<Parent> = list(route, "/spec/parentRefs")
         .iter()
-        .map(|parent| parent_name(parent, namespace))
+        .map(|parent| Parent::of(parent, namespace))
         .collect();
     let mut hosts: Vec<&str> = strings(route, "/spec/hostnames").collect();
     if parents.is_empty() {
-        parents.push(String::new());
+        parents.push(Parent::default());
     }
     if hosts.is_empty() {
         hosts.push("");
@@ -260,21 +274,34 @@ fn gateway_route_table(route: &Value, namespace: &str) -> Option<RoutingTable> {
     Some(table)
 }
 
-/// `namespace/gateway`, with the listener and port if the reference has them.
-fn parent_name(parent: &Value, namespace: &str) -> String {
-    let namespace = non_empty(text(parent, "/namespace"), namespace);
-    let kind = Some(text(parent, "/kind")).filter(|kind| *kind != "Gateway").unwrap_or_default();
-    let port = number(parent, "/port").map(|port| port.to_string()).unwrap_or_default();
-    let parts = [kind, namespace, text(parent, "/name"), text(parent, "/sectionName"), &port];
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/")
+/// What a route is attached to, as in [`Entrance`].
+#[derive(Default)]
+struct Parent {
+    name: String,
+    listener: String,
 }
 
-fn entrance_of_match(wanted: &Value, parent: &str, host: &str) -> Entrance {
+impl Parent {
+    fn of(reference: &Value, namespace: &str) -> Self {
+        let namespace = non_empty(text(reference, "/namespace"), namespace);
+        let name = match text(reference, "/kind") {
+            "" | "Gateway" => format!("{namespace}/{}", text(reference, "/name")),
+            kind => format!("{kind}/{namespace}/{}", text(reference, "/name")),
+        };
+        let port = number(reference, "/port").map(|port| port.to_string()).unwrap_or_default();
+        let parts =
+            [text(reference, "/sectionName"), &port].into_iter().filter(|part| !part.is_empty());
+        Self { name, listener: parts.flat_map(|part| ["/", part]).collect() }
+    }
+}
+
+fn entrance_of_match(wanted: &Value, parent: &Parent, host: &str) -> Entrance {
     let path_type = non_empty(text(wanted, "/path/type"), "PathPrefix");
     let is_pattern = !matches!(path_type, "PathPrefix" | "Exact");
     let others = members(wanted, "").filter(|(key, _)| *key != "path" || is_pattern);
     Entrance {
-        parent: parent.to_owned(),
+        parent: parent.name.clone(),
+        listener: parent.listener.clone(),
         host: host.to_owned(),
         path: non_empty(text(wanted, "/path/value"), "/").to_owned(),
         is_prefix: path_type == "PathPrefix",

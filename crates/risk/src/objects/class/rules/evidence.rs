@@ -6,7 +6,7 @@ use crate::objects::assessment::SUBJECT_REMOVED_RULE;
 use crate::objects::class::aliases::{ADDITIVE, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Evidence, edge_types};
-use crate::objects::object_fields::id;
+use crate::objects::object_fields::{id, members};
 use crate::rules::quote;
 use crate::rules::references::type_name;
 
@@ -37,7 +37,11 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
     // These are also found for changes that raised no alarm.
     let averts_alarm = (evidence == Evidence::GeneratedDenial && out.has("policy.first"))
         || (evidence == Evidence::PlainView && out.has("binding.widened"));
-    if is_only_a_sign || averts_alarm {
+    // A tool that has annotated an account may also use it.
+    let is_annotated_account = evidence == Evidence::Unnamed
+        && context.kind() == "ServiceAccount"
+        && members(context.before(), "/metadata/annotations").next().is_some();
+    if is_only_a_sign || averts_alarm || is_annotated_account {
         out.leave_to_people();
     }
     if evidence != Evidence::GuardedGone {

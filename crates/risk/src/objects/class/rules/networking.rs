@@ -211,14 +211,34 @@ fn check_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
                 .iter()
                 .any(|pattern| context.touches(pattern)) =>
         {
-            out.add(
-                OUTAGE,
-                POSSIBLE,
-                "slice.by-hand",
-                "its Service sends traffic to other addresses",
-            );
+            classify_edited_endpoints(context, out);
         }
         ChangeKind::Update | ChangeKind::Create | ChangeKind::NoOp => {}
+    }
+}
+
+fn classify_edited_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
+    let rule = "slice.by-hand";
+    // An EndpointSlice is like one subset of an Endpoints object.
+    let [old, new] = [context.before(), context.after()].map(|object| match context.kind() {
+        "Endpoints" => list(object, "/subsets"),
+        _ => std::slice::from_ref(object),
+    });
+    let addresses = ["addresses", "addressType", "endpoints", "notReadyAddresses"];
+    let mut subsets = old.iter().zip(new);
+    if old.len() != new.len()
+        || subsets
+            .clone()
+            .any(|(old, new)| addresses.iter().any(|key| old.get(key) != new.get(key)))
+    {
+        out.add(OUTAGE, POSSIBLE, rule, "its Service sends traffic to other addresses");
+    } else if subsets
+        .all(|(old, new)| list(old, "/ports").iter().all(|port| list(new, "/ports").contains(port)))
+    {
+        out.add(MUTATING, POSSIBLE, rule, "keeps its addresses and all its ports");
+        out.leave_to_people();
+    } else {
+        out.add(OUTAGE, POSSIBLE, rule, "edits or removes a port that its Service may use");
     }
 }
 

@@ -63,13 +63,16 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         out.add(DISRUPTIVE, CERTAIN, "traffic.shifted", says);
     }
     let published: BTreeSet<&str> = backends(&before).collect();
-    if (!moved.is_empty() || !lost.is_empty())
-        && backends(&after).any(|backend| !published.contains(backend))
-    {
+    let has_new_backend = backends(&after).any(|backend| !published.contains(backend));
+    if has_new_backend && (!moved.is_empty() || !lost.is_empty()) {
         out.flags(&[Flag::Exposure]);
     }
     let is_new = |(entrance, all): &(&Entrance, &BTreeMap<Destination, bool>)| {
+        let only_diverts = !entrance.conditions.is_empty()
+            && before.route(entrance).is_some()
+            && all.keys().all(|destination| destination.backend.is_empty());
         !before.0.contains_key(entrance)
+            && !only_diverts
             && !before.serves(entrance, all)
             && !earlier.is_some_and(|others| others.serves(entrance, all))
     };
@@ -80,6 +83,10 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
             format!("is also reached at {}", entrance.describe()),
         );
     }
+    // A further backend is usually a canary, but it may be any Service.
+    if has_new_backend || has_other_requirements(&before, &after) {
+        out.leave_to_people();
+    }
     if context.touches("/spec/tls") {
         out.add(MUTATING, UNKNOWN, "unknown.tls", "");
         out.mark_unexamined();
@@ -87,6 +94,16 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if filters(context.before()) != filters(context.after()) {
         out.mark_unexamined();
     }
+}
+
+/// Whether matches have other conditions, or a listener is newly named. Other routes may then win requests,
+/// which no table shows.
+fn has_other_requirements(before: &RoutingTable, after: &RoutingTable) -> bool {
+    let [old_matches, new_matches] = [before, after]
+        .map(|table| table.0.keys().filter(|entrance| !entrance.conditions.is_empty()));
+    let listeners = BTreeSet::from_iter(before.0.keys().map(|entrance| &entrance.listener));
+    old_matches.ne(new_matches)
+        || after.0.keys().any(|entrance| !listeners.contains(&entrance.listener))
 }
 
 /// Whether requests that a route served may get other destinations, or be split in another way.
@@ -115,10 +132,15 @@ fn live_destinations<'t>(
 }
 
 fn describe_loss(entrance: &Entrance, after: &RoutingTable) -> String {
-    if !after.0.is_empty() && after.0.keys().all(|other| other.parent != entrance.parent) {
-        format!("is no longer attached to {}", quote::name(&entrance.parent))
-    } else {
+    let Entrance { parent, listener, .. } = entrance;
+    let attached = after.0.keys().filter(|other| other.parent == *parent);
+    let listeners = BTreeSet::from_iter(attached.map(|other| other.listener.as_str()));
+    if after.0.is_empty() || listeners.contains(listener.as_str()) || listeners.contains("") {
         format!("no longer serves {}", entrance.describe())
+    } else if listener.is_empty() && !listeners.is_empty() {
+        format!("leaves the listeners of {} that it does not name", quote::name(parent))
+    } else {
+        format!("is no longer attached to {}", quote::name(&format!("{parent}{listener}")))
     }
 }
 

@@ -234,15 +234,22 @@ fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
             out.add(if left { DISRUPTIVE } else { OUTAGE }, CERTAIN, rule, says);
         }
     }
-    check_policies(context, out);
+    check_policies(context, relabelled, out);
 }
 
-fn check_policies(context: &RuleContext<'_>, out: &mut Findings) {
+fn check_policies(context: &RuleContext<'_>, is_relabelled: bool, out: &mut Findings) {
     for edge in context.outgoing(edge_types::POLICY) {
         let policy = quote::object(&edge.to);
         if edge.before && !edge.after {
             out.loosens("policy.lost", format!("{policy} no longer protects its pods"));
             out.flags(&[Flag::Exposure]);
+        } else if edge.after
+            && !edge.before
+            && !is_relabelled
+            && context.change_for(&edge.to).is_some()
+        {
+            // The change of the policy is the cause, and has the class.
+            out.leave_to_people();
         } else if edge.after && !edge.before {
             let says = format!("{policy} now selects its pods, and blocks what it does not list");
             out.add(OUTAGE, POSSIBLE, "policy.gained", says);

@@ -1,0 +1,110 @@
+//! Edits of routes, endpoints and policies say what they do, and no more.
+
+use countersign_manifest::document::effect::{Class, Flag};
+use serde_json::{Value, json};
+
+use super::harness::{Table, Trial};
+use super::neighbors::{custom, folder};
+use super::rows::object;
+
+const ROUTE: &str = "gateway.networking.k8s.io/HTTPRoute/shop/x";
+
+fn route_with(rules: Value) -> Trial {
+    let spec =
+        json!({"parentRefs": [{"name": "edge"}], "hostnames": ["shop.example"], "rules": rules});
+    folder([custom("gateway.networking.k8s.io/v1", "HTTPRoute", spec)])
+}
+
+fn to(backend: &str) -> Value {
+    json!({"backendRefs": [{"name": backend, "port": 80}]})
+}
+
+#[test]
+fn a_route_that_names_a_listener_stays_with_its_gateway_and_exposes_nothing() {
+    let mut table = Table::default();
+    let parents = json!([{"name": "edge", "sectionName": "https"}]);
+    let narrowed = route_with(json!([to("web")])).update(ROUTE, "/spec/parentRefs", parents);
+    table.row("narrowed", &narrowed, "O~", "");
+    table.mentions(&narrowed, "O~", "leaves the listeners of shop/edge");
+    table.end();
+}
+
+#[test]
+fn the_requests_of_a_header_rule_fall_to_the_general_one() {
+    let matches = json!([{"headers": [{"name": "Upgrade", "value": "websocket"}]}]);
+    let general = json!([to("web")]);
+    let with_rule = json!([{"matches": matches}, to("web")]);
+    for (old, new) in [(&general, &with_rule), (&with_rule, &general)] {
+        let outcome = route_with(old.clone()).update(ROUTE, "/spec/rules", new.clone()).run();
+        let route = outcome.of(ROUTE);
+        assert!(route.class < Class::Outage && route.flags.is_empty(), "{route:?}");
+        assert!(route.is_in_doubt(), "{route:?}");
+    }
+
+    let mut to_admin = to("admin");
+    to_admin["matches"] = matches;
+    let outcome =
+        route_with(general).update(ROUTE, "/spec/rules", json!([to_admin, to("web")])).run();
+    assert!(outcome.of(ROUTE).flags.contains(&Flag::Exposure));
+}
+
+#[test]
+fn a_further_backend_needs_people() {
+    let backends = json!([{"name": "web", "port": 80}, {"name": "admin", "port": 80}]);
+    let split = route_with(json!([to("web")])).update(ROUTE, "/spec/rules/0/backendRefs", backends);
+    assert!(split.run().of(ROUTE).is_unconfirmed());
+}
+
+#[test]
+fn the_ports_of_endpoints_are_no_addresses() {
+    const ENDPOINTS: &str = "/Endpoints/shop/x";
+    let subsets = |ip: &str, ports: &[u16]| json!([{"addresses": [{"ip": ip}], "ports": Vec::from_iter(ports.iter().map(|port| json!({"port": port})))}]);
+    let endpoints =
+        object("v1", "Endpoints", "shop", json!({"subsets": subsets("192.0.2.1", &[80])}));
+    let edit =
+        |ip, ports| folder([endpoints.clone()]).update(ENDPOINTS, "/subsets", subsets(ip, ports));
+    let mut table = Table::default();
+    table.mentions(&edit("192.0.2.2", &[80]), "O~", "other addresses");
+    table.mentions(&edit("192.0.2.1", &[81]), "O~", "a port");
+    table.end();
+    let added = edit("192.0.2.1", &[80, 81]).run();
+    assert!(added.of(ENDPOINTS).class < Class::Outage && added.of(ENDPOINTS).is_in_doubt());
+}
+
+fn workload(account: &str) -> Value {
+    let pod =
+        json!({"serviceAccountName": account, "containers": [{"name": "web", "image": "web:1"}]});
+    custom(
+        "apps/v1",
+        "Deployment",
+        json!({"template": {"metadata": {"labels": {"app": "web"}}, "spec": pod}}),
+    )
+}
+
+#[test]
+fn a_new_policy_has_its_alarm_and_an_updated_workload_does_not() {
+    const WORKLOAD: &str = "apps/Deployment/shop/x";
+    let policy = custom("networking.k8s.io/v1", "NetworkPolicy", json!({"podSelector": {}}));
+    let outcome = folder([workload("default")])
+        .update(WORKLOAD, "/spec/template/spec/containers/0/image", json!("web:2"))
+        .create(policy)
+        .run();
+    assert_eq!(outcome.of("networking.k8s.io/NetworkPolicy/shop/x").class, Class::Outage);
+    assert!(outcome.of(WORKLOAD).class < Class::Outage);
+}
+
+#[test]
+fn the_deletion_of_an_annotated_account_needs_people() {
+    const ACCOUNT: &str = "/ServiceAccount/shop/runner";
+    for (annotations, needs_people) in [(json!({}), false), (json!({"helm.sh/hook": "test"}), true)]
+    {
+        let metadata = json!({"metadata": {"name": "runner", "annotations": annotations}});
+        let outcome =
+            folder([workload("runner"), object("v1", "ServiceAccount", "shop", metadata)])
+                .delete(ACCOUNT)
+                .delete("apps/Deployment/shop/x")
+                .run();
+        assert!(outcome.of(ACCOUNT).class < Class::Outage);
+        assert_eq!(outcome.of(ACCOUNT).is_unconfirmed(), needs_people);
+    }
+}
