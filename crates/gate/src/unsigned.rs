@@ -14,7 +14,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState};
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
-use countersign_plan::built::records::Record;
+use countersign_plan::built::records::{Record, application_of};
 use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
 use countersign_risk::objects::assessment::Assessment;
@@ -64,9 +64,9 @@ pub enum NeedsSignature {
     Selector(String),
     /// A chart or a substitution asks the cluster, which a build cannot do.
     #[error(
-        "an edited application also uses values or objects that only the cluster has (through `lookup`, `.Capabilities` or a variable), and may render otherwise there"
+        "the inputs of {0} change, and its templates also read the cluster (through `lookup`, `.Capabilities`, the state of the release or a variable), so the edit may do more there than the review shows"
     )]
-    DependsOnCluster,
+    DependsOnCluster(String),
     /// Nobody can tell what the new values of a secret do.
     #[error("{0} changes, and the values of secrets are hidden from the check")]
     Secret(String),
@@ -98,7 +98,7 @@ impl NeedsSignature {
     pub fn is_doubt(&self) -> bool {
         matches!(
             self,
-            Self::DependsOnCluster | Self::Unconfirmed(..) | Self::Unknown(_) | Self::Unread(_)
+            Self::DependsOnCluster(_) | Self::Unconfirmed(..) | Self::Unknown(_) | Self::Unread(_)
         )
     }
 
@@ -203,7 +203,8 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
         return Ok(());
     }
     if Record::of(&change.id) == Some(Record::BuildInputs) {
-        return Err(NeedsSignature::DependsOnCluster);
+        let name = application_of(&change.id).map_or("a chart".to_owned(), |id| display_id(&id));
+        return Err(NeedsSignature::DependsOnCluster(name));
     }
     let name = display_id(&change.id);
     if is_object && is_previewed && assessment.is_unconfirmed() {

@@ -10,7 +10,9 @@ use countersign_manifest::document::effect::{Change, Class, Effect};
 use countersign_manifest::document::json::{list, text};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::marks::{self, Cause};
-use countersign_plan::built::records::{Record, UnknownCause, downloads_only_in};
+use countersign_plan::built::records::{
+    self, APPLICATION_KINDS, Record, UnknownCause, downloads_only_in,
+};
 use countersign_plan::check;
 use serde_json::Value;
 
@@ -18,10 +20,6 @@ use super::change::ChangeItem;
 use super::span::{Line, MAX_NAMES, Span, comma_list};
 use super::{Detail, unbuilt};
 use crate::verb::Verb;
-
-/// The kinds that the name of a record may start with, in lower case.
-const APPLICATION_KINDS: [&str; 5] =
-    ["Kustomization", "HelmRelease", "ResourceSet", "Application", "ApplicationSet"];
 
 /// What happens to an object, if that is not what its diff shows.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -66,18 +64,12 @@ fn id_of(kind: &str, namespace: &str, name: &str) -> ResourceId {
     IdParts { group, kind, namespace, name }.into()
 }
 
-/// The application in a record's name, `kind.namespace.name`.
+/// What a record is about.
 fn application_of(record: &ResourceId) -> Span {
-    let parts: Vec<&str> = record.name.splitn(3, '.').collect();
-    let kind = |word| APPLICATION_KINDS.into_iter().find(|kind| kind.eq_ignore_ascii_case(word));
-    match parts.as_slice() {
-        ["the", "entry", "point"] => Span::text("the entry point"),
-        ["chart"] => Span::text("the chart"),
-        [word, namespace, name] => match kind(*word) {
-            Some(kind) => Span::Object(id_of(kind, namespace, name)),
-            None => Span::name(&record.name),
-        },
-        _ => Span::name(&record.name),
+    match record.name.as_str() {
+        "the.entry.point" => Span::text("the entry point"),
+        "chart" => Span::text("the chart"),
+        name => records::application_of(record).map_or_else(|| Span::name(name), Span::Object),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The objects by which a build describes itself. No cluster has them.
 
-use countersign_core::document::ids::ResourceId;
+use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::Limits;
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
@@ -45,6 +45,19 @@ impl Record {
             _ => None,
         }
     }
+}
+
+/// The kinds of Flux and Argo CD that build objects.
+pub const APPLICATION_KINDS: [&str; 5] =
+    ["Kustomization", "HelmRelease", "ResourceSet", "Application", "ApplicationSet"];
+
+/// The application in a record's name, `kind.namespace.name`. `None` if it is about a whole target.
+pub fn application_of(record: &ResourceId) -> Option<ResourceId> {
+    let (word, rest) = record.name.split_once('.')?;
+    let (namespace, name) = rest.split_once('.')?;
+    let kind = APPLICATION_KINDS.into_iter().find(|kind| kind.eq_ignore_ascii_case(word))?;
+    let [group, kind, namespace, name] = ["", kind, namespace, name].map(str::to_owned);
+    Some(IdParts { group, kind, namespace, name }.into())
 }
 
 /// The files of a plan that the edits of a pull request must match.
