@@ -8,6 +8,7 @@ mod charts;
 mod clusters;
 mod commands;
 mod diff;
+mod doubts;
 mod gate;
 mod generated;
 mod guards;

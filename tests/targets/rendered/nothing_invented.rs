@@ -7,14 +7,14 @@ const CHART: &str = "apiVersion: v2\nname: web\nversion: 1.0.0\n";
 const SIZE: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {size: '{{ .Values.size }}'}\n";
 
-fn application(source: &str) -> String {
+pub(super) fn application(source: &str) -> String {
     format!(
         "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: app, namespace: argocd}}\n\
          spec: {{source: {{repoURL: 'https://git.example/shop', {source}}}, destination: {{namespace: shop}}}}\n"
     )
 }
 
-fn review(team: &Team, edit: &str) -> String {
+pub(super) fn review(team: &Team, edit: &str) -> String {
     team.ok(&with_programs(&format!("{edit}; cs -q diff")))
 }
 

@@ -189,7 +189,13 @@ fn list_folder(folder: &Folder, prefix: &str, depth: usize) -> BTreeSet<String> 
 /// Whether the first directory of a path has a name like `_archive` or `00-obsolete`. Further down, that may
 /// be the name of an application.
 pub fn is_retired(path: &str) -> bool {
-    let first = path.split('/').next().unwrap_or_default();
-    let name = first.trim_start_matches(|letter: char| !letter.is_alphabetic());
-    matches!(name, "archive" | "archived" | "deprecated" | "obsolete")
+    path.split('/').next().is_some_and(is_name_of_archive)
+}
+
+pub(crate) fn is_name_of_archive(directory: &str) -> bool {
+    let name = directory.trim_start_matches(|letter: char| !letter.is_alphabetic());
+    matches!(
+        name,
+        "archive" | "archived" | "deprecated" | "disabled" | "obsolete" | "retired" | "unused"
+    )
 }

@@ -88,7 +88,10 @@ impl Engine {
                 found.insert(file.clone(), Candidate { controller, marks: [file.clone()].into() });
             }
             for mark in marks {
-                let folder = root_above(split(&mark).0, &instance_roots, tree);
+                let mut folder = split(&mark).0;
+                if controller == Renderer::Flux {
+                    folder = root_above(folder, &instance_roots, tree);
+                }
                 let new = Candidate { controller, marks: BTreeSet::new() };
                 found.entry(folder.to_owned()).or_insert(new).marks.insert(mark);
             }

@@ -23,6 +23,7 @@ use super::reads::Reads;
 use super::tree::{Tree, join, locate, relative};
 use super::value::Fields;
 use crate::discovery::repository::ancestors_and_root;
+use crate::discovery::repository::is_name_of_archive;
 
 /// An entry point, with the result of building it without downloads.
 #[derive(Debug)]
@@ -322,8 +323,10 @@ impl Engine {
 /// Whether a directory is for old or sample files. A root there does not take the place of the one that it
 /// points at.
 fn is_archive(folder: &str) -> bool {
-    const NAMES: [&str; 6] = ["archive", "archived", "deprecated", "docs", "examples", "old"];
-    folder.split('/').any(|name| NAMES.contains(&name.trim_start_matches('_')))
+    folder.split('/').any(|name| {
+        is_name_of_archive(name)
+            || matches!(name.trim_start_matches('_'), "docs" | "examples" | "old")
+    })
 }
 
 fn summarize(entry: EntryPoint, deployment: &Deployment) -> ProposedEntryPoint {

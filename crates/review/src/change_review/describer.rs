@@ -115,6 +115,7 @@ impl<'d> Describer<'d> {
         }
         Some(ObjectChange {
             is_refused: item.is_refused,
+            is_conditional: false,
             has_varying_values,
             id: object::short_id(&item.id),
             numbers: vec![item.number],

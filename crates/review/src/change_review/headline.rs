@@ -17,7 +17,7 @@ use super::opening::{
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::{Entry, without_namespace};
-use super::unread::{repairs_build, repairs_entry_point, was_broken_before};
+use super::unread::{has_built_text, repairs_build, repairs_entry_point, was_broken_before};
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, comma_list, plain};
 use crate::verb::Verb;
@@ -88,6 +88,8 @@ pub(crate) fn headline(
             ": the build gets further, but still fails."
         } else if broken.is_subset(&failed) {
             ": the build failed before, and has a new error."
+        } else if broken.is_subset(&plans_where(plans, |plan| plan.lacks_old_side)) {
+            ": a build fails, and a part was not rendered before the change."
         } else {
             ": the change breaks the build."
         }));
@@ -452,6 +454,11 @@ fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
     }
     if let Some(summary) = context.gap_summary {
         return vec![Span::text("No review of "), subject, Span::text(format!(". {summary}"))];
+    }
+    if plans.iter().any(|plan| has_built_text(&plan.page.plan.effect)) {
+        return vec![Span::text(
+            "A rendered manifest changes that is no valid object as it is written.",
+        )];
     }
     let has_noise =
         plans.iter().flat_map(|plan| &plan.objects).any(|object| !object.omitted.is_empty());

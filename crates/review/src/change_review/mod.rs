@@ -7,6 +7,7 @@
 mod bulk;
 mod comments;
 mod describer;
+mod doubtful_deletions;
 mod edits;
 mod file_diffs;
 mod field_values;
@@ -136,6 +137,7 @@ impl<'c> ChangeReview<'c> {
         let mut plans: Vec<PlanChanges<'_>> =
             pages.iter().map(|page| PlanChanges::new(page, context)).collect();
         drop_repeated_edits(&mut plans);
+        doubtful_deletions::add_conditions(&mut plans, context);
         let mut statuses: Vec<PlanStatus> =
             plans.iter_mut().filter_map(|plan| plan.status.take()).collect();
         if statuses.len() > 1 {
@@ -215,7 +217,9 @@ fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
             !is_built && told.insert((target, object.id.clone(), object.description.clone()))
         });
         if is_of_files {
-            plan.objects.iter_mut().for_each(object::ObjectChange::doubt_deployment);
+            for object in &mut plan.objects {
+                object.make_conditional("only if its file is deployed as it is written");
+            }
         }
         let as_written = Vec::from_iter(plan.objects.iter().filter(|object| object.has_effect()));
         if is_of_files && !as_written.is_empty() {

@@ -183,6 +183,8 @@ pub(crate) struct ObjectChange {
     pub(crate) is_unexamined: bool,
     /// Whether the cluster will refuse it.
     pub(crate) is_refused: bool,
+    /// Whether it may not happen at all.
+    pub(crate) is_conditional: bool,
     /// Whether it has values that are random, and so differ between any two builds.
     pub(crate) has_varying_values: bool,
     /// The change as it may be shown: masked, and without the marks of a build.
@@ -190,15 +192,16 @@ pub(crate) struct ObjectChange {
 }
 
 impl ObjectChange {
-    /// Makes its harm conditional, because its file may be a patch or a sample.
-    pub(super) fn doubt_deployment(&mut self) {
+    /// Says that its harm depends on a `condition` which no plan shows.
+    pub(super) fn make_conditional(&mut self, condition: &'static str) {
         let description = &mut self.description;
         if description.is_file || description.risk.class < Class::Outage {
             return;
         }
         self.change.certainty = Certainty::Possible;
         description.risk.is_only_possible = true;
-        description.effects.push(vec![Span::text("only if its file is deployed as it is written")]);
+        description.effects.push(vec![Span::text(condition)]);
+        self.is_conditional = true;
     }
 
     /// Whether an object is known to change, if only by noise. A default that is spelt out is no change.

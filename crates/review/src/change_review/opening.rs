@@ -97,6 +97,7 @@ pub(super) fn danger(
         _ if risk.class == Class::Outage && risk.is_only_possible => {
             ("OUTAGE (possible)".to_owned(), worst)
         }
+        (Some(word), _) if object.is_conditional => (format!("{word} (possible)"), worst),
         // A deletion is certain, even where its loss is not.
         (Some(word @ "DATA-LOSS"), _)
             if risk.is_only_possible && object.description.verb == Verb::Update =>

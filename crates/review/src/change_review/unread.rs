@@ -115,6 +115,12 @@ pub(super) fn lacks_old_side(effect: &Effect) -> bool {
     closed_gaps(effect).next().is_some()
 }
 
+/// Whether a build has a changed manifest that is only text, such as one whose name a plugin fills in.
+pub(super) fn has_built_text(effect: &Effect) -> bool {
+    effect.target.is_entry_point()
+        && effect.changes.iter().any(|change| edited_file::path_of(&change.id).is_some())
+}
+
 fn was_mistake(gap: &BuildGap<'_>) -> bool {
     matches!(
         gap.cause,
@@ -122,11 +128,16 @@ fn was_mistake(gap: &BuildGap<'_>) -> bool {
     )
 }
 
+/// Whether the change mends a mistake that kept an application from being built.
+pub(super) fn had_broken_files(effect: &Effect) -> bool {
+    closed_gaps(effect).any(|gap| was_mistake(&gap) && !gap.awaits_download())
+}
+
 /// Whether the files of an application were broken before the change, and none are after it.
 pub(super) fn repairs_build(effect: &Effect) -> bool {
     let mut records =
         effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
-    closed_gaps(effect).any(|gap| was_mistake(&gap) && !gap.awaits_download())
+    had_broken_files(effect)
         && !records.any(|record| was_mistake(&BuildGap::of_side(&record.after)))
 }
 

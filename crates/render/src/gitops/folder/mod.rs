@@ -3,6 +3,7 @@
 //! Unlike an application, it fails if any part is missing; only a review uses the part that can be
 //! built. Its output stays in memory, in the text that the program printed.
 
+mod ignored;
 mod plannable;
 mod values;
 
@@ -156,6 +157,11 @@ impl Engine {
                 self.setup.reads_more && job.has_deployer && inputs.has_only_external_gaps();
             available = content.take().filter(|_| has_part);
             inputs.widen();
+        }
+        if self.setup.settings.is_discovered {
+            self.excuse_ignored_files(&tree, &mut inputs);
+            // Without a project nothing is bound, and a submodule hardly ever reads the files around it.
+            inputs.lost_track &= tree.unread_submodules().is_empty();
         }
         if inputs.lost_track {
             inputs.record(&tree, "");

@@ -1,0 +1,62 @@
+//! A review states no guess about what is deployed as a fact.
+
+use super::diff::{CLAIM, with_programs, without_project};
+use super::nothing_invented::{application, review};
+use crate::team::requests::team::config_map;
+
+#[test]
+fn a_file_that_git_ignores_breaks_no_overlay() {
+    for patterns in ["secrets/\n", "*.env\n", "*.env\n!db.env\n", "/secrets\n"] {
+        let team = without_project(&[
+            (".gitignore", patterns),
+            ("app/kustomization.yaml", "resources: [a.yaml]\n"),
+            ("app/a.yaml", &config_map("a")),
+        ]);
+        team.ok("echo 'secretGenerator: [{name: db, files: [secrets/db.env]}]' >>app/kustomization.yaml");
+        let is_ignored = team.run("git check-ignore app/secrets/db.env").0 == 0;
+        let (code, text) = team.run(&with_programs("cs -q diff --fail-on data-loss"));
+        assert_eq!(text.contains("BROKEN"), !is_ignored, "{patterns}: {text}");
+        assert_ne!(code, 0, "{text}");
+    }
+}
+
+#[test]
+fn an_unread_submodule_makes_no_overlay_read_the_others() {
+    let overlay = "resources: [../base/web]\n";
+    let team = without_project(&[
+        ("one/kustomization.yaml", overlay),
+        ("two/kustomization.yaml", overlay),
+    ]);
+    team.ok("mkdir base; git update-index --add --cacheinfo 160000,$(git rev-parse HEAD),base; git commit -qm base");
+    let text = review(&team, "echo 'namespace: shop' >>one/kustomization.yaml");
+    assert!(text.contains("effect unknown") && !text.contains("two"), "{text}");
+}
+
+#[test]
+fn an_object_that_another_guessed_target_adds_may_only_move() {
+    let team = without_project(&[
+        ("one/kustomization.yaml", "resources:\n- a.yaml\n- claim.yaml\n"),
+        ("one/a.yaml", &config_map("a")),
+        ("one/claim.yaml", CLAIM),
+        ("two/kustomization.yaml", "resources:\n- b.yaml\n"),
+        ("two/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed -i /claim/d one/kustomization.yaml");
+    assert!(text.starts_with("DATA-LOSS") && !text.contains("(possible)"), "{text}");
+    let text =
+        review(&team, "git mv one/claim.yaml two; echo '- claim.yaml' >>two/kustomization.yaml");
+    assert!(text.starts_with("DATA-LOSS (possible)") && text.contains("takes it over"), "{text}");
+}
+
+#[test]
+fn what_leaves_a_broken_build_may_never_have_been_applied() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/kustomization.yaml", "resources: [a.yaml, claim.yaml, missing.yaml]\n"),
+        ("app/a.yaml", &config_map("a")),
+        ("app/claim.yaml", CLAIM),
+    ]);
+    team.ok("sed -i 's/spec: {/&syncPolicy: {automated: {prune: true}}, /' root/app.yaml; git commit -qam prune");
+    let text = review(&team, "echo 'resources: [a.yaml]' >app/kustomization.yaml");
+    assert!(text.starts_with("DATA-LOSS (possible)") && text.contains("ever applied"), "{text}");
+}
