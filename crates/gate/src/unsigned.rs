@@ -225,10 +225,12 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
     }))
 }
 
-/// The last two names of a path. The last alone may be a mere key, such as that of a label.
+/// The last names of a path. The last alone may be a mere key, such as that of a label.
 fn field_name(path: &Pointer) -> Option<String> {
     let names = Vec::from_iter(path.segments().filter(|name| name.parse::<usize>().is_err()));
-    names.rchunks(2).next().map(|last| last.join("."))
+    // A `spec` inside a template would read as that of the object.
+    let is_in_spec = names.iter().nth_back(1).is_some_and(|name| name == "spec");
+    names.rchunks(if is_in_spec { 3 } else { 2 }).next().map(|last| last.join("."))
 }
 
 /// What takes the place of the quorum, if the plan of a merge needs none.

@@ -16,7 +16,7 @@ use countersign_project::git::{Difference, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::environment::{environment_in, or_default};
 use countersign_render::discovery::names::unique_name;
-use countersign_render::discovery::repository::{RepositoryFiles, is_retired};
+use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_setup::init::default_not_deployed;
 use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
@@ -268,9 +268,6 @@ impl Side {
         let tables = discovery.toml(&default, module_tables(&discovery, &default));
         let mut config =
             Config::parse(&format!("name = \"diff\"\n{tables}")).map_err(WorkflowError::general)?;
-        retain_targets(&mut config, |target| {
-            target.as_directory().is_none_or(|directory| !is_retired(directory.path.as_str()))
-        });
         if discovery.has_applications_of_own_files() {
             // A manifest that they do not list may be a sample or a dump, so it is shown as text.
             retain_targets(&mut config, |target| {

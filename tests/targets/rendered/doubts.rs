@@ -60,3 +60,18 @@ fn what_leaves_a_broken_build_may_never_have_been_applied() {
     let text = review(&team, "echo 'resources: [a.yaml]' >app/kustomization.yaml");
     assert!(text.starts_with("DATA-LOSS (possible)") && text.contains("ever applied"), "{text}");
 }
+
+#[test]
+fn init_makes_no_target_of_an_archive() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "resources: [a.yaml]\nnamespace: shop\n"),
+        ("app/a.yaml", &config_map("a")),
+        ("archive/old/kustomization.yaml", "resources: [b.yaml]\nnamespace: shop\n"),
+        ("archive/old/b.yaml", &config_map("b")),
+        ("disabled/claim.yaml", CLAIM),
+    ]);
+    let paths = team.ok(&with_programs(
+        "cs -q init --person alice >/dev/null 2>&1; grep '^path' countersign.toml",
+    ));
+    assert!(paths.contains("\"app\"") && paths.lines().count() == 1, "{paths}");
+}

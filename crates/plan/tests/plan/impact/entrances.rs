@@ -49,6 +49,18 @@ fn the_requests_of_a_header_rule_fall_to_the_general_one() {
 }
 
 #[test]
+fn a_rewrite_of_a_path_that_was_served_exposes_nothing_and_needs_people() {
+    let mut rewrite = to("web");
+    rewrite["matches"] = json!([{"path": {"type": "Exact", "value": "/api"}}]);
+    rewrite["filters"] =
+        json!([{"type": "URLRewrite", "urlRewrite": {"path": {"replaceFullPath": "/api/"}}}]);
+    let outcome = route_with(json!([to("web")]))
+        .update(ROUTE, "/spec/rules", json!([rewrite, to("web")]))
+        .run();
+    assert!(outcome.of(ROUTE).flags.is_empty() && outcome.of(ROUTE).is_unconfirmed());
+}
+
+#[test]
 fn a_further_backend_needs_people() {
     let backends = json!([{"name": "web", "port": 80}, {"name": "admin", "port": 80}]);
     let split = route_with(json!([to("web")])).update(ROUTE, "/spec/rules/0/backendRefs", backends);

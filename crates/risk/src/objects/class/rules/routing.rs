@@ -68,15 +68,16 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         out.flags(&[Flag::Exposure]);
     }
     let is_new = |(entrance, all): &(&Entrance, &BTreeMap<Destination, bool>)| {
-        let only_diverts = !entrance.conditions.is_empty()
-            && before.route(entrance).is_some()
-            && all.keys().all(|destination| destination.backend.is_empty());
         !before.0.contains_key(entrance)
-            && !only_diverts
             && !before.serves(entrance, all)
             && !earlier.is_some_and(|others| others.serves(entrance, all))
     };
-    if let Some((entrance, _)) = after.0.iter().find(is_new) {
+    let (diverted, added): (Vec<_>, Vec<_>) = after
+        .0
+        .iter()
+        .filter(is_new)
+        .partition(|(entrance, all)| keeps_backends(&before, entrance, all));
+    if let Some((entrance, _)) = added.first() {
         out.flag(
             Flag::Exposure,
             "traffic.way-added",
@@ -84,8 +85,16 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         );
     }
     // A further backend is usually a canary, but it may be any Service.
-    if has_new_backend || has_other_requirements(&before, &after) {
+    if has_new_backend || !diverted.is_empty() || has_other_requirements(&before, &after) {
         out.leave_to_people();
+        if lost.is_empty() && moved.is_empty() && added.is_empty() {
+            out.add(
+                MUTATING,
+                POSSIBLE,
+                "traffic.diverted",
+                "some of its requests are routed in another way",
+            );
+        }
     }
     if context.touches("/spec/tls") {
         out.add(MUTATING, UNKNOWN, "unknown.tls", "");
@@ -94,6 +103,19 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if filters(context.before()) != filters(context.after()) {
         out.mark_unexamined();
     }
+}
+
+/// Whether the requests of a new entrance were served before, and reach no other backend now.
+fn keeps_backends(
+    before: &RoutingTable,
+    entrance: &Entrance,
+    new: &BTreeMap<Destination, bool>,
+) -> bool {
+    before.route(entrance).is_some()
+        && new.keys().all(|new| {
+            new.backend.is_empty()
+                || live_destinations(before, entrance).any(|old| old.backend == new.backend)
+        })
 }
 
 /// Whether matches have other conditions, or a listener is newly named. Other routes may then win requests,

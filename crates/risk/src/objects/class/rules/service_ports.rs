@@ -117,7 +117,12 @@ fn check_target(context: &RuleContext<'_>, port: i64, sides: [&Value; 2], out: &
         out.leave_to_people();
     }
     let (old, new) = (quote::name(&old), quote::name(&new));
-    if pods_follow || probes_follow {
+    let was_declared =
+        |number: &String| pod_ports(context, Side::Before).any(|(_, own)| own == number);
+    if pods_follow && is.iter().all(was_declared) {
+        let says = format!("port {port} leads to {new}, which its pods declare, instead of {old}");
+        out.add(DISRUPTIVE, POSSIBLE, RULE, says);
+    } else if pods_follow || probes_follow {
         let says = format!(
             "port {port} follows its pods from {old} to {new}, with a gap during the rollout"
         );

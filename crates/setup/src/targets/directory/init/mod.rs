@@ -16,7 +16,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::{Build, BuildSearch, target_lines};
 use countersign_render::discovery::environment::or_default;
 use countersign_render::discovery::names::{MANIFESTS, unique_name};
-use countersign_render::discovery::repository::{RepositoryFiles, ancestors};
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors, is_retired};
 
 use super::init_gitops::Gitops;
 use crate::targets::init::root_modules::RootModule;
@@ -102,10 +102,14 @@ impl Search<'_> {
 
 /// Detects the targets.
 pub(crate) fn find(search: &Search<'_>) -> Result<Folders, WorkflowError> {
-    let builds = search.builds();
+    let mut builds = search.builds();
     let inventory = plain_folders::scan(search, &builds)?;
     let mut reasons = Vec::new();
-    let folders = plain_folders::find(search, &inventory, &builds, &mut reasons);
+    let mut folders = plain_folders::find(search, &inventory, &builds, &mut reasons);
+    if search.named.is_none() {
+        builds.retain(|build| !is_retired(build.path.as_str()));
+        folders.retain(|folder| !is_retired(folder));
+    }
 
     let is_named = search.named.is_some() && folders.len() + builds.len() == 1;
     let mut wanted = folders.clone();
