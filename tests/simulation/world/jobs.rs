@@ -73,7 +73,13 @@ impl World {
         // Without diffs, a plan that a duplicate has left over counts as a proposal, and that can be stale.
         let is_proposal =
             self.setup.has(Variant::FirstEdition) && self.landings[index].change.edits().is_empty();
+        // A pull request without edits can still have plans that its check refuses.
+        let own = &self.landings[index];
+        let last_check =
+            own.change.request.and_then(|number| self.requests[&number].last_check.as_ref());
+        let was_refused = own.green.is_none() && last_check.is_some_and(|check| !check.is_green());
         let is_all_well = !self.is_target_disturbed
+            && !was_refused
             && !is_proposal
             && self
                 .landings

@@ -108,6 +108,10 @@ impl Coverage {
                 let because = format!(
                     "plan {name} edits it, and the pull request does not; delete the plan, or plan again"
                 );
+                // The files of a build are not in Git.
+                let path = built.map_or(path, |(environment, target)| {
+                    format!("an object rendered for {environment}/{target}")
+                });
                 found.uncovered.push(UncoveredFile {
                     path,
                     because,
