@@ -11,10 +11,12 @@ use countersign_core::trust::quorum::{CountedApproval, QuorumStatus};
 use countersign_ledger::MAX_STORED_BYTES;
 use countersign_manifest::document::basis::{Basis, PushRange};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, PreviewState};
-use countersign_manifest::object::display_id;
+use countersign_manifest::document::effect::{
+    Certainty, Change, Class, Effect, Flag, PreviewState,
+};
+use countersign_manifest::object::{display_id, is_builtin};
 use countersign_plan::Plan;
-use countersign_plan::built::records::{Record, application_of};
+use countersign_plan::built::records::{Record, application_of, subject_of};
 use countersign_project::config::Config;
 use countersign_project::trusted::Trusted;
 use countersign_risk::objects::assessment::Assessment;
@@ -73,6 +75,9 @@ pub enum NeedsSignature {
     /// An alarm was dropped on a sign, and not on proof.
     #[error("the manifests cannot prove that the change of {0} is harmless ({1})")]
     Unconfirmed(String, String),
+    /// Its controller acts with its own permissions.
+    #[error("{0} is new, and the manifests do not show what its controller will do for it")]
+    NewCustomResource(String),
     /// No rule knows what a change does.
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
@@ -98,7 +103,11 @@ impl NeedsSignature {
     pub fn is_doubt(&self) -> bool {
         matches!(
             self,
-            Self::DependsOnCluster(_) | Self::Unconfirmed(..) | Self::Unknown(_) | Self::Unread(_)
+            Self::DependsOnCluster(_)
+                | Self::NewCustomResource(_)
+                | Self::Unconfirmed(..)
+                | Self::Unknown(_)
+                | Self::Unread(_)
         )
     }
 
@@ -131,9 +140,19 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
     let mut changes = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
     changes.sort_by_key(|(change, _)| Reverse(change.class));
     for (change, assessment) in &changes {
-        ensure_no_known_danger(change, assessment, sign_from)?;
+        ensure_no_known_danger(name_of(change, effect), change, assessment, sign_from)?;
     }
-    changes.iter().try_for_each(|(change, assessment)| ensure_understood(change, assessment))
+    changes.iter().try_for_each(|(change, assessment)| {
+        ensure_understood(name_of(change, effect), change, assessment)
+    })
+}
+
+fn name_of(change: &Change, effect: &Effect) -> String {
+    match Record::of(&change.id) {
+        Some(Record::BuildInputs | Record::UnknownEffect) => application_of(&change.id)
+            .map_or("a part of the build".to_owned(), |id| display_id(&id)),
+        Some(_) | None => display_id(&subject_of(change, effect)),
+    }
 }
 
 /// What in a plan keeps it from passing under the `sign-from` of its environment. Untrusted text.
@@ -157,11 +176,11 @@ pub fn obstacle_to_sign_from(plan: &Plan, config: &Config) -> Option<NeedsSignat
 }
 
 fn ensure_no_known_danger(
+    name: String,
     change: &Change,
     assessment: &Assessment,
     sign_from: Class,
 ) -> Result<(), NeedsSignature> {
-    let name = display_id(&change.id);
     if change.class >= sign_from {
         return Err(NeedsSignature::Class(name, change.class));
     }
@@ -191,7 +210,11 @@ fn changes_service_selector(change: &Change) -> bool {
         && before.pointer("/spec/selector") != after.pointer("/spec/selector")
 }
 
-fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), NeedsSignature> {
+fn ensure_understood(
+    name: String,
+    change: &Change,
+    assessment: &Assessment,
+) -> Result<(), NeedsSignature> {
     let is_object =
         edited_file::path_of(&change.id).is_none() && !edited_file::is_unknown_effect(&change.id);
     let is_previewed = matches!(change.preview.state, PreviewState::Server | PreviewState::Local)
@@ -203,14 +226,15 @@ fn ensure_understood(change: &Change, assessment: &Assessment) -> Result<(), Nee
         return Ok(());
     }
     if Record::of(&change.id) == Some(Record::BuildInputs) {
-        let name = application_of(&change.id).map_or("a chart".to_owned(), |id| display_id(&id));
         return Err(NeedsSignature::DependsOnCluster(name));
     }
-    let name = display_id(&change.id);
     if is_object && is_previewed && assessment.is_unconfirmed() {
         let mut sentences = assessment.reasons.iter().map(|reason| reason.says.to_string());
         let says = sentences.find(|says| !says.is_empty());
         return Err(NeedsSignature::Unconfirmed(name, says.unwrap_or("see its fields".to_owned())));
+    }
+    if is_object && is_previewed && change.before.is_null() && !is_builtin(&change.id.group) {
+        return Err(NeedsSignature::NewCustomResource(name));
     }
     let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
     Err(NeedsSignature::Unknown(match doubts.find_map(|why| field_name(&why.path)) {

@@ -102,6 +102,7 @@ pub(super) fn name_application(text: &str) -> Span {
 /// Makes an item about the object or application that its record or marks are about.
 pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change) {
     let effect = &plan.effect;
+    item.id = records::subject_of(change, effect);
     if !effect.target.is_entry_point() {
         return;
     }

@@ -75,3 +75,14 @@ fn init_makes_no_target_of_an_archive() {
     ));
     assert!(paths.contains("\"app\"") && paths.lines().count() == 1, "{paths}");
 }
+
+#[test]
+fn a_built_manifest_with_an_invalid_name_is_no_file() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("'<path:secret/web#name>'")),
+    ]);
+    team.ok(&with_programs("cs -q init --person alice; git add -A; git commit -qm project"));
+    let text = review(&team, "sed -i s/one/two/ app/a.yaml");
+    assert!(text.starts_with("Changes ConfigMap") && !text.contains("rendered:"), "{text}");
+}

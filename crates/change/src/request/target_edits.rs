@@ -162,7 +162,7 @@ impl ChangeSet {
         let names: BTreeSet<String> =
             self.new_entry_points.iter().map(NewEntryPoint::name).collect();
         let consequence = if config.sign_sources {
-            "so every environment must approve this"
+            "so it counts as a change of every environment"
         } else {
             "so no plan covers this"
         };

@@ -11,10 +11,11 @@ use countersign_gate::standing::{NotInForce, Standing, StandingError};
 use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
 use countersign_manifest::document::build_gap::{BuildGap, explain_reason};
 use countersign_manifest::document::edited_file::is_unknown_effect;
-use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::effect::{Change, Class};
 use countersign_manifest::hook::is_made_anew;
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
+use countersign_plan::built::records::subject_of;
 use countersign_project::config::is_production;
 use countersign_review::approvals::who_must_sign;
 use countersign_review::describe_flag;
@@ -67,6 +68,8 @@ enum ReasonKind {
     Doubt,
     NotBelowSignFrom,
     Policy,
+    /// A danger in files that no declared target shows.
+    OutsideTargets,
     Outage,
     Denial,
     UnknownEffect,
@@ -191,6 +194,8 @@ fn reason_of(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<Reason>
     let reasons = environments.map(|environment| {
         let (kind, text) = danger(checks, environment, facts)
             .unwrap_or_else(|| lack_of_exemption(checks.plan(), environment, facts));
+        let is_of_files = checks.plan().document().effect.target.is_edits();
+        let kind = if is_of_files { kind.min(ReasonKind::OutsideTargets) } else { kind };
         Reason { kind, is_in_production: is_production(environment), text }
     });
     reasons.max()
@@ -236,12 +241,20 @@ fn danger(
         format!(" in {environment}")
     };
     let mut lost = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
-    lost.retain(|(change, _)| change.class == Class::DataLoss);
+    // A target that renders an object knows more about it than its file does.
+    let effects = facts.plans.iter().map(|other| &other.plan().document().effect);
+    let better_known: BTreeSet<_> = effects
+        .filter(|other| effect.target.is_edits() && !other.target.is_edits())
+        .flat_map(|other| other.changes.iter().map(|change| &change.id))
+        .collect();
+    let has_class =
+        |change: &Change, class| change.class == class && !better_known.contains(&change.id);
+    lost.retain(|(change, _)| has_class(change, Class::DataLoss));
     // A loss that a rule knows of is named first.
     if let Some((change, assessment)) =
         lost.iter().min_by_key(|(_, assessment)| assessment.is_unexamined_deletion())
     {
-        let name = display_id(&change.id);
+        let name = display_id(&subject_of(change, effect));
         let text = if effect.target.is_edits() && change.after.is_null() {
             format!(
                 "it deletes the manifest of {name}, and data may be lost if that object is pruned"
@@ -260,15 +273,16 @@ fn danger(
         .min_by_key(|denial| (denial.rule != AcceptableRule::WillNotApply, denial.rule))
     {
         let denied = effect.changes.iter().find(|change| change.id.to_string() == *object);
-        let what = denied
-            .map_or("it".to_owned(), |change| format!("its change of {}", display_id(&change.id)));
+        let what = denied.map_or("it".to_owned(), |change| {
+            format!("its change of {}", display_id(&subject_of(change, effect)))
+        });
         return Some((ReasonKind::Denial, format!("policy {rule} denies {what}{place}")));
     }
     let lets_outages_pass = facts.trusted.config.sign_from(environment) > Some(Class::Outage);
     if !lets_outages_pass
-        && let Some(change) = effect.changes.iter().find(|change| change.class == Class::Outage)
+        && let Some(change) = effect.changes.iter().find(|change| has_class(change, Class::Outage))
     {
-        let name = display_id(&change.id);
+        let name = display_id(&subject_of(change, effect));
         let text = format!("the change of {name} may cause an outage{place}");
         return Some((ReasonKind::Outage, text));
     }
@@ -378,7 +392,8 @@ fn obstacle(
     let (hooks, others): (Vec<_>, Vec<_>) =
         replaced.partition(|change| is_made_anew(&change.after));
     if let Some(change) = others.first() {
-        let text = format!("it replaces {} in {environment}", display_id(&change.id));
+        let text =
+            format!("it replaces {} in {environment}", display_id(&subject_of(change, effect)));
         return Some((ReasonKind::NotBelowSignFrom, text));
     }
     let Some(obstacle) = obstacle_to_sign_from(plan, &facts.trusted.config) else {

@@ -4,7 +4,8 @@ use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::Limits;
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Certainty, Class, Effect, FileChange, Flag};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Effect, FileChange, Flag};
+use countersign_manifest::document::json::text;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::read::{self, Document};
 use countersign_risk::objects::assessment::{Assessment, ChangeView};
@@ -58,6 +59,22 @@ pub fn application_of(record: &ResourceId) -> Option<ResourceId> {
     let kind = APPLICATION_KINDS.into_iter().find(|kind| kind.eq_ignore_ascii_case(word))?;
     let [group, kind, namespace, name] = ["", kind, namespace, name].map(str::to_owned);
     Some(IdParts { group, kind, namespace, name }.into())
+}
+
+/// What a change is about, for people. A plan has a built manifest with an invalid name as a file, but no
+/// such file is in Git.
+pub fn subject_of(change: &Change, effect: &Effect) -> ResourceId {
+    let side = if change.after.is_null() { &change.before } else { &change.after };
+    if let [manifest] = edited_file::other_documents(&change.id, side)
+        && check::of(&effect.target).has_built_files(&effect.target)
+    {
+        let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"]
+            .map(|field| text(manifest, field).to_owned());
+        if !kind.is_empty() && !name.is_empty() {
+            return IdParts { group: String::new(), kind, namespace, name }.into();
+        }
+    }
+    change.id.clone()
 }
 
 /// The files of a plan that the edits of a pull request must match.

@@ -130,7 +130,7 @@ pub(super) fn of_plan(
     let without_objects: BTreeSet<String> =
         effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)).collect();
     let with_row: BTreeSet<String> =
-        objects.iter().filter_map(|object| edited_file::path_of(&object.id)).collect();
+        objects.iter().filter_map(|object| edited_file::path_of(&object.change.id)).collect();
     let records = effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
     let gaps: Vec<BuildGap<'_>> =
         records.map(|change| BuildGap::of(&change.before, &change.after)).collect();

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file::{is_unknown_effect, path_of};
+use countersign_plan::built::records::subject_of;
 use countersign_policy::verdict::{Finding, acceptable_rule};
 
 use super::places::{Placed, Places, PlanSet};
@@ -88,8 +89,8 @@ pub(crate) fn of_plan(
 ) -> Vec<(PolicyFinding, Option<ResourceId>)> {
     let Some(verdict) = page.verdict else { return Vec::new() };
     let effect = &page.plan.effect;
-    let ids: BTreeMap<String, &ResourceId> =
-        effect.changes.iter().map(|change| (change.id.to_string(), &change.id)).collect();
+    let changes: BTreeMap<String, _> =
+        effect.changes.iter().map(|change| (change.id.to_string(), change)).collect();
     let unread: BTreeSet<&ResourceId> =
         unread_items.iter().filter_map(|item| Some(&effect.changes.get(item.index)?.id)).collect();
 
@@ -117,7 +118,8 @@ pub(crate) fn of_plan(
     let mut findings = Vec::new();
     for (severity, demand, finding) in all {
         let rule = acceptable_rule(&finding.rule);
-        let mut id = ids.get(&finding.change).copied();
+        let change = changes.get(&finding.change);
+        let mut id = change.map(|change| &change.id);
         let mut message = match id {
             Some(id) => FindingView::about("", finding, id).message,
             None => FindingView::new("", finding).message,
@@ -149,7 +151,10 @@ pub(crate) fn of_plan(
             .filter(|_| severity == Severity::Denied && verdict.awaits_acceptance())
             .map(|rule| rule.to_string());
         let source = (finding.file.clone(), finding.line);
-        let object = id.filter(|id| !is_unknown_effect(id)).cloned();
+        let object = id
+            .filter(|id| !is_unknown_effect(id))
+            .and(change)
+            .map(|change| subject_of(change, effect));
         findings.push((PolicyFinding { severity, title, message, source, acceptable }, object));
     }
     findings

@@ -17,7 +17,7 @@ use super::opening::{
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::{Entry, without_namespace};
-use super::unread::{has_built_text, repairs_build, repairs_entry_point, was_broken_before};
+use super::unread::{repairs_build, repairs_entry_point, was_broken_before};
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, comma_list, plain};
 use crate::verb::Verb;
@@ -454,11 +454,6 @@ fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
     }
     if let Some(summary) = context.gap_summary {
         return vec![Span::text("No review of "), subject, Span::text(format!(". {summary}"))];
-    }
-    if plans.iter().any(|plan| has_built_text(&plan.page.plan.effect)) {
-        return vec![Span::text(
-            "A rendered manifest changes that is no valid object as it is written.",
-        )];
     }
     let has_noise =
         plans.iter().flat_map(|plan| &plan.objects).any(|object| !object.omitted.is_empty());

@@ -115,12 +115,6 @@ pub(super) fn lacks_old_side(effect: &Effect) -> bool {
     closed_gaps(effect).next().is_some()
 }
 
-/// Whether a build has a changed manifest that is only text, such as one whose name a plugin fills in.
-pub(super) fn has_built_text(effect: &Effect) -> bool {
-    effect.target.is_entry_point()
-        && effect.changes.iter().any(|change| edited_file::path_of(&change.id).is_some())
-}
-
 fn was_mistake(gap: &BuildGap<'_>) -> bool {
     matches!(
         gap.cause,

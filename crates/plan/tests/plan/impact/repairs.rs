@@ -448,3 +448,19 @@ fn a_paused_schedule_guards_nothing() {
     );
     table.end();
 }
+
+#[test]
+fn a_template_with_all_former_keys_loses_none() {
+    let mut table = Table::default();
+    let spec = json!({"data": [{"secretKey": "user"}, {"secretKey": "host"}], "target": {}});
+    let with_template = |data: Value| {
+        folder([custom("external-secrets.io/v1", "ExternalSecret", spec.clone())]).update(
+            "external-secrets.io/ExternalSecret/shop/x",
+            "/spec/target/template",
+            json!({"data": data}),
+        )
+    };
+    signed_row(&mut table, "all", &with_template(json!({"user": "a", "host": "b"})), "R~", ".");
+    table.row("fewer", &with_template(json!({"user": "a"})), "O~", ".");
+    table.end();
+}

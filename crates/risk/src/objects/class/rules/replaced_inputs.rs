@@ -19,7 +19,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 15] = [
+const EXCEPTIONS: [Exception; 16] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -53,6 +53,11 @@ const EXCEPTIONS: [Exception; 15] = [
         rule: "external-secrets.entry-removed",
         applies: extracts_as_many_entries,
         says: "reads another entry, whose keys are not known",
+    },
+    Exception {
+        rule: "external-secrets.template-replaces",
+        applies: template_keeps_keys,
+        says: "its Secret keeps its keys, with the values of the template",
     },
     Exception {
         rule: "flux.chart-switched",
@@ -227,6 +232,18 @@ fn extracts_as_many_entries(before: &Value, after: &Value) -> bool {
         count_distinct(list(side, "/spec/dataFrom").iter().map(|entry| text(entry, "/extract/key")))
     });
     new >= old
+}
+
+/// Whether a first template has each key that an ExternalSecret wrote. `dataFrom` has keys that nothing lists.
+fn template_keeps_keys(before: &Value, after: &Value) -> bool {
+    let has_other_keys =
+        ["/spec/dataFrom", "/spec/target/template/data", "/spec/target/template/templateFrom"]
+            .iter()
+            .any(|field| before.pointer(field).is_some());
+    let kept =
+        BTreeSet::from_iter(members(after, "/spec/target/template/data").map(|(key, _)| key));
+    !has_other_keys
+        && list(before, "/spec/data").iter().all(|entry| kept.contains(text(entry, "/secretKey")))
 }
 
 fn count_distinct<'a>(names: impl Iterator<Item = &'a str>) -> usize {
