@@ -79,12 +79,13 @@ impl ProtectedBranch {
             return Ok(Supersession::None);
         }
         let mut later = ChangeSet::between(&self.tree, &merge.last, &self.tip, trusted)?;
-        let mut successors = self.later_plans(&plan.proposal, merge, &later, trusted)?;
-        if successors.iter().any(|next| lacks_its_edits(next, &later)) {
-            let follow_ups = FollowUps::recorded(&self.tree)?;
-            successors.retain(|next| {
-                !lacks_its_edits(next, &later) || is_applied(next, &follow_ups, trusted, session)
-            });
+        let mut successors = Vec::new();
+        for next in self.later_plans(&plan.proposal, merge, &later, trusted)? {
+            if !self.lacks_its_edits(&next, merge)?
+                || is_applied(&next, &FollowUps::recorded(&self.tree)?, trusted, session)
+            {
+                successors.push(next);
+            }
         }
         let target = trusted.config.target(&name.0, &name.1).map_err(WorkflowError::general)?;
         let is_indivisible = is_indivisible(target);
@@ -137,17 +138,22 @@ impl ProtectedBranch {
         Ok(!own.is_empty()
             && own.iter().all(|file| left.iter().all(|other| other.path != file.path)))
     }
-}
 
-/// Whether the plan of a pull request came without its edits, because a duplicate had merged them. No job
-/// applies such a plan.
-fn lacks_its_edits(plan: &Plan, later: &ChangeSet) -> bool {
-    let edits = &plan.document().proposal.sources;
-    !edits.is_empty()
-        && edits.iter().all(|edit| {
-            matches!(edit.content, SourceContent::InChange(_))
-                && later.differences.iter().all(|file| file.path != edit.path)
-        })
+    /// Whether the plan of a pull request came without its edits, because a duplicate had merged them by the
+    /// end of `earlier`. No job applies such a plan.
+    fn lacks_its_edits(&self, plan: &Plan, earlier: &Merge) -> Result<bool, WorkflowError> {
+        let edits = &plan.document().proposal.sources;
+        if edits.is_empty()
+            || edits.iter().any(|edit| !matches!(edit.content, SourceContent::InChange(_)))
+        {
+            return Ok(false);
+        }
+        // Equal files would not tell: an unsigned push may have taken the edits back.
+        let repository = self.tree.repository();
+        let paths = Vec::from_iter(edits.iter().map(|edit| edit.path.clone()));
+        let newest = repository.commits_changing(&self.tip, &paths)?.pop();
+        Ok(newest.map_or(Ok(true), |commit| repository.is_ancestor(&commit, &earlier.last))?)
+    }
 }
 
 /// Whether each plan of a target has all of it.
