@@ -70,7 +70,7 @@ pub enum NeedsSignature {
     )]
     DependsOnCluster(String),
     /// Nobody can tell what the new values of a secret do.
-    #[error("{0} changes, and the values of secrets are hidden from the check")]
+    #[error("{0} changes, and every change of a secret is signed, since the check sees no values")]
     Secret(String),
     /// An alarm was dropped on a sign, and not on proof.
     #[error("the manifests cannot prove that the change of {0} is harmless ({1})")]
@@ -82,7 +82,9 @@ pub enum NeedsSignature {
     #[error("the effect of {0} is not fully known")]
     Unknown(String),
     /// A file that is no manifest may use or change a changed object.
-    #[error("{0} may refer to a changed object, and cannot be read as a manifest")]
+    #[error(
+        "{0} may refer to a changed object, and cannot be read as a manifest (`exclude` it from the target if it is none)"
+    )]
     Unread(String),
     /// The cause is one edited file.
     #[error("{0}")]
@@ -129,9 +131,6 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
     if plan.bytes().len() > MAX_STORED_BYTES {
         return Err(NeedsSignature::TooLarge);
     }
-    if let Some(file) = effect.unread.first() {
-        return Err(NeedsSignature::Unread(file.path.clone()));
-    }
     // A comment can be code, and an object that only moves may end in a file that is not deployed.
     if effect.changes.iter().all(|change| Record::of(&change.id) == Some(Record::RemoteSources)) {
         return Err(NeedsSignature::Unknown("an edit that changes no object".to_owned()));
@@ -141,6 +140,9 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
     changes.sort_by_key(|(change, _)| Reverse(change.class));
     for (change, assessment) in &changes {
         ensure_no_known_danger(name_of(change, effect), change, assessment, sign_from)?;
+    }
+    if let Some(file) = effect.unread.first() {
+        return Err(NeedsSignature::Unread(file.path.clone()));
     }
     changes.iter().try_for_each(|(change, assessment)| {
         ensure_understood(name_of(change, effect), change, assessment)

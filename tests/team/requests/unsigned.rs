@@ -157,3 +157,14 @@ fn no_auto_approval_rule_covers_a_higher_limit() {
     let office = Office::new("", &[("staging/cart.yaml", &with_limits_and_probes())], rule);
     office.says("sed -i s/256Mi/1Gi/ staging/cart.yaml; check", 11, "a limit or a probe of");
 }
+
+#[test]
+fn the_verdict_names_the_error_of_a_broken_build() {
+    let team = with_sign_from("prod staging");
+    assert_ne!(team.run("git rm -q base/api.yaml; check").0, 0);
+    let (_, comment) =
+        team.run("cs ci request --base main --comment ../comment.md; cat ../comment.md");
+    let verdict = comment.lines().find(|line| line.contains("**Needs")).unwrap();
+    assert!(verdict.contains("cannot be rendered with this change"), "{verdict}");
+    assert!(verdict.contains("api.yaml"), "{verdict}");
+}

@@ -18,6 +18,7 @@ mod question;
 pub mod request;
 mod sign;
 mod signature;
+mod unknown_part;
 mod verdict;
 
 use std::borrow::Cow;

@@ -9,8 +9,6 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
 use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
-use countersign_manifest::document::build_gap::{BuildGap, explain_reason};
-use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::{Change, Class};
 use countersign_manifest::hook::is_made_anew;
 use countersign_manifest::object::display_id;
@@ -21,6 +19,7 @@ use countersign_review::approvals::who_must_sign;
 use countersign_review::describe_flag;
 
 use super::briefing::RequestFacts;
+use super::unknown_part::unknown_part;
 
 /// How many files a verdict names.
 const MAX_NAMED_FILES: usize = 3;
@@ -291,45 +290,6 @@ fn danger(
     Some((ReasonKind::Policy, text))
 }
 
-/// Names the application that cannot be rendered, or else its target.
-fn unknown_part(plan: &Plan, environment: &Label) -> String {
-    let document = plan.document();
-    let target = &document.proposal.target;
-    if let Some(earlier) = document.effect.planned_after() {
-        return format!(
-            "target {target} of {environment} can be planned only after {earlier} is applied"
-        );
-    }
-    let records = document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id));
-    let gaps =
-        records.map(|change| [&change.before, &change.after].map(|side| BuildGap::of_side(side)));
-    let named = gaps.filter(|sides| sides.iter().any(|gap| !gap.application.is_empty()));
-    // A gap that the change opens or closes says more than one that stays.
-    if let Some([old, new]) = named.min_by_key(|[old, new]| old.reason == new.reason) {
-        let (gap, what) = if old.reason == new.reason {
-            (new, "may use the edited files, and cannot be rendered before or after")
-        } else if new.application.is_empty() {
-            (old, "cannot be rendered without")
-        } else {
-            (new, "cannot be rendered with")
-        };
-        let cause = format!("{}: {}", gap.application, explain_reason(gap.reason));
-        return format!("a part of {environment} {what} this change ({cause})");
-    }
-    if BuildGap::of_target(&document.effect.target).is_some_and(|gap| gap.is_only_before()) {
-        return format!("target {target} of {environment} cannot be rendered without this change");
-    }
-    // The name of such a plan is not that of a target.
-    if document.effect.target.is_edits()
-        && let Some(path) = edited_paths(plan).first()
-    {
-        return format!("no target shows what its edit of {path} does to {environment}");
-    }
-    format!(
-        "what it changes in target {target} of {environment} could not all be rendered or planned"
-    )
-}
-
 /// Why neither `sign-from` nor an auto-approval rule lets a plan pass that has no such danger.
 fn lack_of_exemption(
     plan: &Plan,
@@ -370,7 +330,7 @@ fn lack_of_exemption(
     (ReasonKind::NoExemption, text)
 }
 
-fn edited_paths(plan: &Plan) -> Vec<String> {
+pub(super) fn edited_paths(plan: &Plan) -> Vec<String> {
     let document = plan.document();
     if document.proposal.sources.is_empty() {
         return Vec::from_iter(document.effect.text_paths(""));

@@ -135,7 +135,8 @@ impl<'r> BuildGap<'r> {
 pub fn explain_reason(reason: &str) -> String {
     match reason.strip_suffix(" is not in Git").filter(|object| object.split(' ').count() == 2) {
         Some(object) => format!("this target has no {object} in the namespace where it is needed"),
-        None => reason.to_owned(),
+        // One of the two may be in an application that does not build.
+        None => reason.replace(" is deployed twice, ", " is defined twice, "),
     }
 }
 
