@@ -65,6 +65,7 @@ pub struct Admission {
     pub left_out: Vec<String>,
     /// The signed plans that are not what the change does.
     pub misfits: Vec<ExaminedPlan>,
+    surplus: BTreeSet<ApprovalId>,
 }
 
 impl Admission {
@@ -74,7 +75,9 @@ impl Admission {
         let signed =
             self.check.plans.iter().filter(|one| one.passes() && one.made_from().is_none());
         let approvals = signed.filter_map(ExaminedPlan::checks).flat_map(OfflineChecks::spendable);
-        Some(approvals.map(|approval| approval.approval_id.clone()).collect())
+        Some(
+            approvals.map(|approval| &approval.approval_id).chain(&self.surplus).cloned().collect(),
+        )
     }
 
     /// The plans that pass as an emergency.
@@ -141,6 +144,7 @@ pub fn admit(
     for name in inputs.plans {
         offered.push((name, surroundings.plan_files(name, inputs.records)?));
     }
+    let surplus = offered.iter().flat_map(|(_, files)| surplus_approvals(files, inputs)).collect();
     if !changes.not_built.is_empty() {
         let mut plans = offered.clone();
         for (_, files) in &mut plans {
@@ -195,7 +199,7 @@ pub fn admit(
                 unsigned_sources: false,
                 new_entry_points: None,
             };
-            return Ok(Admission { check, left_out, misfits });
+            return Ok(Admission { check, left_out, misfits, surplus });
         }
         misfits.extend(removed);
         plans.retain(|plan| plan.made_from().is_none());
@@ -208,6 +212,20 @@ fn used_id(file: &ApprovalFile, plan: Digest, inputs: AdmissionInputs<'_>) -> Op
     let id = approval::read_for_audit(file, &inputs.trusted.root).ok()?.predicate.approval_id;
     let for_plan = id.for_plan(plan);
     ((inputs.is_used)(&id) || (inputs.is_used)(&for_plan)).then_some(for_plan)
+}
+
+/// The unused approvals of a plan that has admitted a change. In a rebased pull request, they come in
+/// commits after the quorum. If they stayed unused, they would admit the same edit again after a revert.
+fn surplus_approvals(files: &PlanFiles, inputs: AdmissionInputs<'_>) -> Vec<ApprovalId> {
+    let plan = Digest::of(&files.bytes);
+    let (used, unused): (Vec<_>, Vec<_>) =
+        files.attestations.approvals.iter().partition(|file| used_id(file, plan, inputs).is_some());
+    if used.is_empty() {
+        return Vec::new();
+    }
+    let root = &inputs.trusted.root;
+    let signed = unused.into_iter().filter_map(|file| approval::read_for_audit(file, root).ok());
+    signed.map(|signed| signed.predicate.approval_id.for_plan(plan)).collect()
 }
 
 /// Examines the plans that are about a changed path.
@@ -241,8 +259,10 @@ fn examine_plans(
         let plan = Digest::of(&files.bytes);
         let approvals = files.attestations.approvals.iter();
         let used: BTreeSet<_> = approvals.filter_map(|file| used_id(file, plan, inputs)).collect();
-        let inputs =
-            AdmissionInputs { is_used: &|id| used.contains(id) || (inputs.is_used)(id), ..inputs };
+        let is_used = |id: &ApprovalId| {
+            used.contains(id) || used.contains(&id.for_plan(plan)) || (inputs.is_used)(id)
+        };
+        let inputs = AdmissionInputs { is_used: &is_used, ..inputs };
         plans.push(examine_for_publisher(
             name,
             &files,
