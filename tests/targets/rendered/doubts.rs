@@ -86,3 +86,20 @@ fn a_built_manifest_with_an_invalid_name_is_no_file() {
     let text = review(&team, "sed -i s/one/two/ app/a.yaml");
     assert!(text.starts_with("Changes ConfigMap") && !text.contains("rendered:"), "{text}");
 }
+
+#[test]
+fn an_emptied_base_breaks_the_build_if_kustomize_refuses_it() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/kustomization.yaml", "resources: [a.yaml, ../base]\n"),
+        ("app/a.yaml", &config_map("a")),
+        ("base/kustomization.yaml", "resources: [claim.yaml]\n"),
+        ("base/claim.yaml", CLAIM),
+    ]);
+    for text in ["# Nothing.", "kind: Kustomization", "resources:", "resources: []"] {
+        team.ok(&format!("echo '{text}' >base/kustomization.yaml"));
+        let is_refused = team.run(&with_programs("kustomize build app")).0 != 0;
+        let (_, review) = team.run(&with_programs("cs -q diff"));
+        assert_eq!(review.contains("BROKEN"), is_refused, "{text}: {review}");
+    }
+}

@@ -61,8 +61,12 @@ impl<'r> Rewriter<'r> {
         if self.place.tree.is_local {
             self.inputs.nearby.insert(self.place.folder.to_owned());
         }
+        // Kustomize refuses a base without any setting, and must get the chance to.
+        let mut settings = written.members("").into_iter().filter(|(_, member)| !member.is_null());
+        let is_empty_base = !self.above.is_empty()
+            && settings.all(|(name, _)| name == "apiVersion" || name == "kind");
+        let mut value = if is_empty_base { json!({}) } else { json!({"resources": []}) };
         // Go matches the names of fields in any case.
-        let mut value = json!({"resources": []});
         for (name, member) in written.members("").into_iter().filter(|(_, one)| !one.is_null()) {
             let mut known =
                 PATH_LISTS.iter().chain(&MAP_LISTS).chain(&PLUGIN_LISTS).chain(&OTHER_FIELDS);
