@@ -231,7 +231,8 @@ fn ensure_understood(
         return Err(NeedsSignature::DependsOnCluster(name));
     }
     if is_object && is_previewed && assessment.is_unconfirmed() {
-        let mut sentences = assessment.reasons.iter().map(|reason| reason.says.to_string());
+        let known = assessment.reasons.iter().filter(|why| why.certainty != Certainty::Unknown);
+        let mut sentences = known.chain(&assessment.reasons).map(|reason| reason.says.to_string());
         let says = sentences.find(|says| !says.is_empty());
         return Err(NeedsSignature::Unconfirmed(name, says.unwrap_or("see its fields".to_owned())));
     }

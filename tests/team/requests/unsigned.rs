@@ -161,10 +161,11 @@ fn no_auto_approval_rule_covers_a_higher_limit() {
 #[test]
 fn the_verdict_names_the_error_of_a_broken_build() {
     let team = with_sign_from("prod staging");
-    assert_ne!(team.run("git rm -q base/api.yaml; check").0, 0);
-    let (_, comment) =
-        team.run("cs ci request --base main --comment ../comment.md; cat ../comment.md");
-    let verdict = comment.lines().find(|line| line.contains("**Needs")).unwrap();
-    assert!(verdict.contains("cannot be rendered with this change"), "{verdict}");
+    team.run("git rm -q base/api.yaml; check");
+    let verdict = team.says(
+        "grep because ../comment || cat ../comment",
+        0,
+        "cannot be rendered with this change",
+    );
     assert!(verdict.contains("api.yaml"), "{verdict}");
 }

@@ -1,4 +1,4 @@
-//! Edits of routes, endpoints and policies say what they do, and no more.
+//! Edits of routes, endpoints, policies and accounts say what they do, and need people where that is unproven.
 
 use countersign_manifest::document::effect::{Class, Flag};
 use serde_json::{Value, json};
@@ -118,5 +118,29 @@ fn the_deletion_of_an_annotated_account_needs_people() {
                 .run();
         assert!(outcome.of(ACCOUNT).class < Class::Outage);
         assert_eq!(outcome.of(ACCOUNT).is_unconfirmed(), needs_people);
+    }
+}
+
+#[test]
+fn the_powers_of_a_pod_in_a_workflow_need_people() {
+    let privileged = json!({"image": "job:1", "securityContext": {"privileged": true}});
+    let plain = json!({"image": "job:1"});
+    for (group, kind) in [
+        ("argoproj.io", "AnalysisTemplate"),
+        ("argoproj.io", "CronWorkflow"),
+        ("tekton.dev", "Task"),
+    ] {
+        for (old, field, value, needs_people) in [
+            (&plain, "image", json!("job:2"), false),
+            (&plain, "securityContext", json!({"privileged": true}), true),
+            (&plain, "envFrom", json!([{"secretRef": {"name": "db"}}]), true),
+            (&privileged, "image", json!("other:1"), true),
+        ] {
+            let name = format!("{group}/{kind}/shop/x");
+            let template = custom(&format!("{group}/v1"), kind, json!({"steps": [old]}));
+            let outcome =
+                folder([template]).update(&name, &format!("/spec/steps/0/{field}"), value).run();
+            assert_eq!(outcome.of(&name).is_in_doubt(), needs_people, "{kind} {field}");
+        }
     }
 }

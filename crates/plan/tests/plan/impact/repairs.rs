@@ -464,3 +464,19 @@ fn a_template_with_all_former_keys_loses_none() {
     table.row("fewer", &with_template(json!({"user": "a"})), "O~", ".");
     table.end();
 }
+
+#[test]
+fn another_spelling_of_a_url_is_no_other_source() {
+    let mut table = Table::default();
+    let spec = json!({"url": "https://git.example/shop"});
+    let with_url = |url: &str| {
+        folder([custom("source.toolkit.fluxcd.io/v1", "GitRepository", spec.clone())]).update(
+            "source.toolkit.fluxcd.io/GitRepository/shop/x",
+            "/spec/url",
+            json!(url),
+        )
+    };
+    signed_row(&mut table, "same", &with_url("https://git.example/Shop.git"), "R~", ".");
+    table.row("other", &with_url("https://git.example/other"), "O~", ".");
+    table.end();
+}

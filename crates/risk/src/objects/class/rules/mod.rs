@@ -11,6 +11,7 @@ mod corefile;
 mod definition;
 mod stricter_schema;
 mod evidence;
+mod embedded_pods;
 pub(super) mod host_access;
 mod other_code;
 mod mesh_access;
@@ -69,5 +70,6 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     // These come last, because they lower what the other rules only feared.
     moved_group::evaluate(context, out);
     replaced_routes::evaluate(context, out);
+    embedded_pods::evaluate(context, out);
     evidence::evaluate(context, out);
 }

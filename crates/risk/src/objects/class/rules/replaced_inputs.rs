@@ -19,7 +19,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 16] = [
+const EXCEPTIONS: [Exception; 17] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -63,6 +63,11 @@ const EXCEPTIONS: [Exception; 16] = [
         rule: "flux.chart-switched",
         applies: keeps_chart_name,
         says: "takes a chart of the same name from another place",
+    },
+    Exception {
+        rule: "flux.source-switched",
+        applies: only_respells_url,
+        says: "has another spelling of its URL",
     },
     Exception {
         rule: "flux.values-removed",
@@ -244,6 +249,14 @@ fn template_keeps_keys(before: &Value, after: &Value) -> bool {
         BTreeSet::from_iter(members(after, "/spec/target/template/data").map(|(key, _)| key));
     !has_other_keys
         && list(before, "/spec/data").iter().all(|entry| kept.contains(text(entry, "/secretKey")))
+}
+
+fn only_respells_url(before: &Value, after: &Value) -> bool {
+    let [old, new] = [before, after]
+        .map(|side| text(side, "/spec/url").trim_end_matches('/').trim_end_matches(".git"));
+    !old.is_empty()
+        && old.eq_ignore_ascii_case(new)
+        && before.pointer("/spec/ref") == after.pointer("/spec/ref")
 }
 
 fn count_distinct<'a>(names: impl Iterator<Item = &'a str>) -> usize {
