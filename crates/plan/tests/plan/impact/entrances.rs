@@ -144,3 +144,35 @@ fn the_powers_of_a_pod_in_a_workflow_need_people() {
         }
     }
 }
+
+#[test]
+fn a_new_route_for_certain_requests_is_not_what_a_general_one_did() {
+    let mut rule = to("web");
+    rule["matches"] = json!([{"method": "POST"}]);
+    let spec =
+        json!({"parentRefs": [{"name": "edge"}], "hostnames": ["shop.example"], "rules": [rule]});
+    let mut bypass = custom("gateway.networking.k8s.io/v1", "HTTPRoute", spec);
+    bypass["metadata"]["name"] = json!("bypass");
+    let outcome = route_with(json!([to("web")]))
+        .update(ROUTE, "/metadata/labels", json!({"a": "b"}))
+        .create(bypass)
+        .run();
+    assert!(
+        outcome
+            .of("gateway.networking.k8s.io/HTTPRoute/shop/bypass")
+            .flags
+            .contains(&Flag::Exposure)
+    );
+}
+
+#[test]
+fn enforcement_that_moves_into_the_rules_refuses_nothing_new() {
+    const POLICY: &str = "kyverno.io/Policy/shop/x";
+    for (action, is_outage) in [("Enforce", false), ("Audit", true)] {
+        let spec = json!({"validationFailureAction": action, "rules": [{"name": "a", "validate": {"message": "no"}}]});
+        let outcome = folder([custom("kyverno.io/v1", "Policy", spec)])
+            .update(POLICY, "/spec/rules/0/validate/failureAction", json!("Enforce"))
+            .run();
+        assert_eq!(outcome.of(POLICY).class == Class::Outage, is_outage, "{action}");
+    }
+}

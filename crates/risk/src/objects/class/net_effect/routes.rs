@@ -342,5 +342,16 @@ pub(super) fn is_balanced(context: &RuleContext<'_>, absent_on: Side) -> bool {
     let routes = context.plan().routes();
     let own = routes.table(context.case, absent_on.other()).unwrap_or_default();
     let Some(others) = routes.shared(context.case, absent_on) else { return false };
-    !own.0.is_empty() && own.0.iter().all(|(entrance, all)| others.serves(entrance, all))
+    // A match with further requirements can take requests from a route that is not in the plan.
+    let has_equal_match = |entrance: &Entrance| {
+        let found = entrance.fallbacks().find(|fallback| others.0.contains_key(fallback));
+        found.is_some_and(|other| {
+            other.conditions == entrance.conditions && other.listener == entrance.listener
+        })
+    };
+    !own.0.is_empty()
+        && own
+            .0
+            .iter()
+            .all(|(entrance, all)| has_equal_match(entrance) && others.serves(entrance, all))
 }

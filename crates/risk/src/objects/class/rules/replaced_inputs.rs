@@ -19,7 +19,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 17] = [
+const EXCEPTIONS: [Exception; 18] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -93,6 +93,11 @@ const EXCEPTIONS: [Exception; 17] = [
         rule: "longhorn.target-deleted",
         applies: |before, _| before.pointer("/spec/backupTargetURL").is_some_and(|url| url == ""),
         says: "was unused, since its URL is empty",
+    },
+    Exception {
+        rule: "platform.policy-enforced",
+        applies: enforced_these_rules,
+        says: "enforced the same rules before",
     },
     Exception {
         rule: "velero.filter-added",
@@ -257,6 +262,17 @@ fn only_respells_url(before: &Value, after: &Value) -> bool {
     !old.is_empty()
         && old.eq_ignore_ascii_case(new)
         && before.pointer("/spec/ref") == after.pointer("/spec/ref")
+}
+
+/// Whether Kyverno's `Enforce` only moves from a policy into its rules.
+fn enforced_these_rules(before: &Value, after: &Value) -> bool {
+    let mut rules = list(after, "/spec/rules").to_vec();
+    for check in rules.iter_mut().filter_map(|rule| rule.get_mut("validate")?.as_object_mut()) {
+        check.remove("failureAction");
+    }
+    text(before, "/spec/validationFailureAction") == "Enforce"
+        && list(before, "/spec/validationFailureActionOverrides").is_empty()
+        && rules == list(before, "/spec/rules")
 }
 
 fn count_distinct<'a>(names: impl Iterator<Item = &'a str>) -> usize {
