@@ -151,7 +151,8 @@ impl ProtectedBranch {
         // Equal files would not tell: an unsigned push may have taken the edits back.
         let repository = self.tree.repository();
         let paths = Vec::from_iter(edits.iter().map(|edit| edit.path.clone()));
-        let newest = repository.commits_changing(&self.tip, &paths)?.pop();
+        let own_end = self.merge_of(plan)?.map_or_else(|| self.tip.clone(), |own| own.last);
+        let newest = repository.commits_changing(&own_end, &paths)?.pop();
         Ok(newest.map_or(Ok(true), |commit| repository.is_ancestor(&commit, &earlier.last))?)
     }
 }
