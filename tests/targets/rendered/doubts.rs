@@ -103,3 +103,14 @@ fn an_emptied_base_breaks_the_build_if_kustomize_refuses_it() {
         assert_eq!(review.contains("BROKEN"), is_refused, "{text}: {review}");
     }
 }
+
+#[test]
+fn init_gives_no_directory_the_namespace_of_an_unrelated_one() {
+    let team = without_project(&[
+        ("monitoring/kustomization.yaml", "resources: [a.yaml]\nnamespace: monitoring\n"),
+        ("monitoring/a.yaml", &config_map("a")),
+        ("web/b.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: b}\n"),
+    ]);
+    let table = team.ok(&with_programs("cs -q init --person alice >/dev/null 2>&1; sed -n '/^path = \"web\"/,/^$/p' countersign.toml"));
+    assert!(table.contains("\"default\""), "{table}");
+}

@@ -181,12 +181,13 @@ fn default_namespace(found: &ManifestInventory, folder: &str) -> Option<String> 
         one.resource.namespace.is_empty() && object::is_cluster_scoped(group, kind) == Some(false)
     };
     let beneath = |path: &str| is_below(path, folder);
-    let mut builds = found.builds.iter().filter(|build| !build.namespace.is_empty());
+    let builds = found.builds.iter().filter(|build| !build.namespace.is_empty());
     let own = builds.clone().find(|build| build.folder == folder);
     if own.is_none() && !found.objects.iter().filter(named_nowhere).any(|one| beneath(&one.path)) {
         return None;
     }
-    let all: BTreeSet<&str> = builds.by_ref().map(|build| build.namespace.as_str()).collect();
+    let related = builds.filter(|build| beneath(&build.folder) || is_below(folder, &build.folder));
+    let all: BTreeSet<&str> = related.map(|build| build.namespace.as_str()).collect();
     let only = all.first().filter(|_| all.len() == 1).copied();
     Some(own.map(|build| build.namespace.as_str()).or(only).unwrap_or(DEFAULT_NAMESPACE).to_owned())
 }
