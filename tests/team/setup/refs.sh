@@ -463,7 +463,7 @@ only_what_is_dangerous_or_unknown_needs_a_signature() {
   needs_people secret secret-access web 3 1.1 ', envFrom: [{secretRef: {name: db}}]'
   needs_people open exposure write manifests/open.yaml '{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop}, spec: {type: LoadBalancer, selector: {app: web}, ports: [{port: 80}]}}'
   needs_people role privilege write manifests/role.yaml '{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: web, namespace: shop}, rules: [{apiGroups: [""], resources: [pods], verbs: [delete]}]}'
-  needs_people kind "not fully known" write manifests/new.yaml '{apiVersion: example.com/v1, kind: Wipe, metadata: {name: all, namespace: shop}}'
+  needs_people kind "what its controller will do" write manifests/new.yaml '{apiVersion: example.com/v1, kind: Wipe, metadata: {name: all, namespace: shop}}'
   needs_people comment "changes no object" write manifests/a.yaml '# a marker for a controller'
   needs_people script deploy.sh write deploy.sh 'kubectl delete namespace shop'
   needs_people rule countersign.toml write countersign.toml '# more'
