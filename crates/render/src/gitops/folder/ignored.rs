@@ -9,7 +9,7 @@ use crate::gitops::inputs::Inputs;
 use crate::gitops::tree::{Tree, join, relative};
 
 impl Engine {
-    /// Leaves the gaps for such files, but no longer blames the change for them.
+    /// Keeps the gaps for such files, without blaming the change for them.
     pub(super) fn excuse_ignored_files(&self, tree: &Tree, inputs: &mut Inputs) {
         for path in &inputs.paths {
             let missing = Failure::missing(path);
