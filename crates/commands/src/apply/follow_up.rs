@@ -22,7 +22,7 @@ use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{
     FOLLOW_UP_JOB, FollowUp, FollowUpEntry, FollowUpFormat, FollowUps, Succession,
-    is_written_after_merge,
+    is_written_after_merge, left_by_correction,
 };
 use crate::plan::plan_follow_up;
 use crate::pull_requests::merged_records::remaining_refs;
@@ -104,9 +104,11 @@ impl MergeJob<'_> {
             }
             succession = self.succession(merged, None)?;
         }
-        let newest = Digest::of(succession.current(merged.bytes()));
+        let newest = succession.current(merged.bytes());
         let ledger = LedgerSelection::for_plan(merged.bytes()).open(trusted, session)?;
-        if ledger.outcome(newest).is_some_and(Outcome::is_final) {
+        if ledger.outcome(Digest::of(newest)).is_some_and(Outcome::is_final)
+            && left_by_correction(newest, &ledger).is_empty()
+        {
             succession.open = None;
         }
 

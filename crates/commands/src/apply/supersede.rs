@@ -97,11 +97,19 @@ pub(super) fn supersede(
     if is_whole || earlier.is_withdrawn {
         return Ok(());
     }
+    let stays_listed = trusted.config.keeps_records_in_refs()
+        && matches!(args.origin, PlanOrigin::Request(_))
+        && !earlier.is_standing;
+    let next = if stays_listed {
+        "`countersign status` says how the rest of that plan gets applied"
+    } else {
+        "plan its manifest with `countersign plan -f FILE`, and have that plan approved"
+    };
     for left in &receipt.items {
         if matches!(left.fate, Fate::NotWritten | Fate::Failed) && !corrected.contains(&left.item) {
             let item = Untrusted::value(object::display_item(&left.item));
             session.warn(&format!(
-                "{item} of plans/{name} is not written, and this plan does not have it: plan its manifest with `countersign plan -f FILE`, and have that plan approved"
+                "{item} of plans/{name} is not written, and this plan does not have it: {next}"
             ));
         }
     }

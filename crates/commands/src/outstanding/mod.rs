@@ -2,6 +2,7 @@
 //! protected branch, its records and the ledgers, and needs no credentials of a target.
 
 mod branch;
+mod corrected;
 mod follow_up;
 mod follow_up_store;
 mod later_plans;
@@ -24,6 +25,7 @@ use countersign_verify::change::Change;
 
 pub use self::branch::Merge;
 pub(crate) use self::branch::ProtectedBranch;
+pub(crate) use self::corrected::left_by_correction;
 pub(crate) use self::follow_up::{FollowUp, FollowUpEntry, FollowUpFormat};
 pub(crate) use self::follow_up_store::{FollowUps, Succession};
 pub(crate) use self::outcome::clear_ref;
@@ -154,8 +156,11 @@ impl ProtectedBranch {
         let succession = (name.parse().ok())
             .map(|name| follow_ups.succession(&name, Digest::of(&plan), trusted))
             .unwrap_or_default();
-        let progress = unapplied::progress(succession.current(&plan), trusted, session);
-        if progress == Progress::Over {
+        let current = succession.current(&plan);
+        let progress = unapplied::progress(current, trusted, session);
+        if progress == Progress::Over
+            && !self.has_unwritten_rest(&plan, current, merge, trusted, session)
+        {
             return None;
         }
         let waiting = succession.open.filter(|open| open.plan_bytes().is_some());

@@ -79,10 +79,11 @@ impl ProtectedBranch {
             return Ok(Supersession::None);
         }
         let mut later = ChangeSet::between(&self.tree, &merge.last, &self.tip, trusted)?;
+        let follow_ups = FollowUps::recorded(&self.tree)?;
         let mut successors = Vec::new();
         for next in self.later_plans(&plan.proposal, merge, &later, trusted)? {
             if !self.lacks_its_edits(&next, merge)?
-                || is_applied(&next, &FollowUps::recorded(&self.tree)?, trusted, session)
+                || is_applied(&next, &follow_ups, trusted, session)
             {
                 successors.push(next);
             }
@@ -92,7 +93,6 @@ impl ProtectedBranch {
         let mut open = Vec::from_iter(&plan.effect.changes);
         open.retain(|change| !successors.iter().any(|next| has_whole_object(next, &change.id)));
         if !successors.is_empty() && (is_indivisible || open.is_empty()) {
-            let follow_ups = FollowUps::recorded(&self.tree)?;
             let is_applied =
                 successors.iter().all(|next| is_applied(next, &follow_ups, trusted, session));
             return Ok(Supersession::Whole { is_applied });
