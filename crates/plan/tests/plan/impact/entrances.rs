@@ -176,3 +176,38 @@ fn enforcement_that_moves_into_the_rules_refuses_nothing_new() {
         assert_eq!(outcome.of(POLICY).class == Class::Outage, is_outage, "{action}");
     }
 }
+
+#[test]
+fn a_further_port_of_a_public_service_is_an_exposure() {
+    const SERVICE: &str = "/Service/shop/x";
+    for (kind, port, is_exposed) in [
+        ("LoadBalancer", json!({"port": 22}), true),
+        ("NodePort", json!({"port": 80, "protocol": "UDP"}), true),
+        ("LoadBalancer", json!({"port": 8080, "targetPort": 80, "protocol": "TCP"}), false),
+        ("ClusterIP", json!({"port": 22}), false),
+    ] {
+        let service = custom("v1", "Service", json!({"type": kind, "ports": [{"port": 80}]}));
+        let outcome =
+            folder([service]).update(SERVICE, "/spec/ports", json!([{"port": 80}, port])).run();
+        assert_eq!(
+            outcome.of(SERVICE).flags.contains(&Flag::Exposure),
+            is_exposed,
+            "{kind} {port}"
+        );
+    }
+}
+
+#[test]
+fn a_lower_minimum_removes_no_guard_and_needs_people() {
+    const RANGE: &str = "/LimitRange/shop/x";
+    let range = custom(
+        "v1",
+        "LimitRange",
+        json!({"limits": [{"type": "Container", "min": {"cpu": "100m"}}]}),
+    );
+    let edit =
+        |cpu| folder([range.clone()]).update(RANGE, "/spec/limits/0/min/cpu", json!(cpu)).run();
+    let lower = edit("50m");
+    assert!(lower.of(RANGE).flags.is_empty() && lower.of(RANGE).is_unconfirmed());
+    assert_eq!(edit("200m").of(RANGE).class, Class::Outage);
+}

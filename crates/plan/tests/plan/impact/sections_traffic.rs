@@ -178,7 +178,11 @@ fn b2_network() {
             ),
             (Set("/spec/loadBalancerSourceRanges", Value::Null), "M!", "exposure"),
             (Set("/spec/ports", json!([{"port": 80}])), "O~", "."),
-            (Set("/spec/ports", json!([{"port": 80}, {"port": 443}, {"port": 8080}])), "M!", "."),
+            (
+                Set("/spec/ports", json!([{"port": 80}, {"port": 443}, {"port": 8080}])),
+                "M!",
+                "exposure",
+            ),
             (Set("/spec/clusterIP", json!("10.0.0.2")), "O!", "."),
             (Replace("/spec/clusterIP", json!("None")), "O!", "."),
             (Delete, "O!", "."),

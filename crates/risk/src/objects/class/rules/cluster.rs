@@ -7,7 +7,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
-use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
@@ -115,18 +115,24 @@ fn check_limit_range(context: &RuleContext<'_>, out: &mut Findings) {
         }
         found
     };
-    let mut bounds = LimitChanges::default();
+    let (mut bounds, mut minimums) = (LimitChanges::default(), LimitChanges::default());
     for (member, upper) in [("/max", true), ("/maxLimitRequestRatio", true), ("/min", false)] {
         let (before, after) = (read(context.before(), member), read(context.after(), member));
         let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         for key in keys {
-            bounds.compare(
+            let changes = if upper { &mut bounds } else { &mut minimums };
+            changes.compare(
                 &format!("{key}{member}"),
                 [before.get(key).copied(), after.get(key).copied()],
                 upper,
             );
         }
     }
+    if let Some(change) = minimums.looser {
+        out.add(MUTATING, CERTAIN, "limits.minimum", format!("admits smaller requests ({change})"));
+        out.leave_to_people();
+    }
+    bounds.tighter = bounds.tighter.or(minimums.tighter);
     bounds.report(
         "limits.range",
         "new pods whose resources are outside this range are refused",

@@ -77,12 +77,12 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         .iter()
         .filter(is_new)
         .partition(|(entrance, all)| keeps_backends(&before, entrance, all));
-    if let Some((entrance, _)) = added.first() {
-        out.flag(
-            Flag::Exposure,
-            "traffic.way-added",
-            format!("is also reached at {}", entrance.describe()),
-        );
+    if let Some((entrance, destinations)) = added.first() {
+        let says = match before.route(entrance).zip(destinations.keys().next()) {
+            Some((old, new)) => describe_move(entrance, old, new),
+            None => format!("is also reached at {}", entrance.describe()),
+        };
+        out.flag(Flag::Exposure, "traffic.way-added", says);
     }
     // A further backend is usually a canary, but it may be any Service.
     if has_new_backend || !diverted.is_empty() || has_other_requirements(&before, &after) {

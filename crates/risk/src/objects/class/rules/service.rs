@@ -159,6 +159,7 @@ fn check_exposure(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let open = |object| matches!(text(object, "/spec/type"), "LoadBalancer" | "NodePort");
     let kind = |object| text(object, "/spec/type");
+    let ips = |object| strings_at(object, "/spec/externalIPs");
     let rule = "service.exposed";
     let allocates = context.before().pointer("/spec/allocateLoadBalancerNodePorts");
     let had_node_ports =
@@ -166,11 +167,36 @@ fn check_exposure(context: &RuleContext<'_>, out: &mut Findings) {
     let was_as_open = had_node_ports || kind(context.before()) == kind(context.after());
     if open(context.after()) && !was_as_open {
         out.flag(Flag::Exposure, rule, "is reached from outside the cluster");
+    } else if (open(context.after()) || !ips(context.before()).is_disjoint(&ips(context.after())))
+        && let Some(port) = further_port(context)
+    {
+        out.flag(
+            Flag::Exposure,
+            rule,
+            format!("is also reached from outside the cluster on port {port}"),
+        );
     }
-    let ips = |object| strings_at(object, "/spec/externalIPs");
     if !ips(context.after()).is_subset(&ips(context.before())) {
         out.flag(Flag::Exposure, rule, "is reached on another address");
     }
+}
+
+/// A new port of a Service that leads to another port of its pods than the old ones do.
+fn further_port(context: &RuleContext<'_>) -> Option<String> {
+    fn protocol(port: &Value) -> &str {
+        port.get("protocol").and_then(Value::as_str).unwrap_or("TCP")
+    }
+    fn target(port: &Value) -> Option<&Value> {
+        port.get("targetPort").or(port.get("port"))
+    }
+    let is_further = |new: &&Value| {
+        list(context.before(), "/spec/ports").iter().all(|old| {
+            protocol(old) != protocol(new)
+                || (old.get("port") != new.get("port") && target(old) != target(new))
+        })
+    };
+    let port = list(context.after(), "/spec/ports").iter().find(is_further)?;
+    Some(format!("{}/{}", quote::scalar(port.get("port")?)?, quote::name(protocol(port))))
 }
 
 fn check_deletion(context: &RuleContext<'_>, out: &mut Findings) {
