@@ -55,10 +55,15 @@ fn what_leaves_a_broken_build_may_never_have_been_applied() {
         ("app/kustomization.yaml", "resources: [a.yaml, claim.yaml, missing.yaml]\n"),
         ("app/a.yaml", &config_map("a")),
         ("app/claim.yaml", CLAIM),
+        ("root/db.yaml", &application("path: db").replace("name: app", "name: db")),
+        ("db/kustomization.yaml", "resources: [claim.yaml]\nnamePrefix: db-\n"),
+        ("db/claim.yaml", CLAIM),
     ]);
-    team.ok("sed -i 's/spec: {/&syncPolicy: {automated: {prune: true}}, /' root/app.yaml; git commit -qam prune");
+    team.ok("sed -i 's/spec: {/&syncPolicy: {automated: {prune: true}}, /' root/*.yaml; git commit -qam prune");
     let text = review(&team, "echo 'resources: [a.yaml]' >app/kustomization.yaml");
     assert!(text.starts_with("DATA-LOSS (possible)") && text.contains("ever applied"), "{text}");
+    let text = review(&team, "sed -i s/db-/new-/ db/kustomization.yaml");
+    assert!(text.starts_with("DATA-LOSS") && !text.contains("ever applied"), "{text}");
 }
 
 #[test]
@@ -88,7 +93,7 @@ fn a_built_manifest_with_an_invalid_name_is_no_file() {
 }
 
 #[test]
-fn an_emptied_base_breaks_the_build_if_kustomize_refuses_it() {
+fn an_emptied_kustomization_breaks_the_build_if_kustomize_refuses_it() {
     let team = without_project(&[
         ("root/app.yaml", &application("path: app")),
         ("app/kustomization.yaml", "resources: [a.yaml, ../base]\n"),
@@ -97,10 +102,12 @@ fn an_emptied_base_breaks_the_build_if_kustomize_refuses_it() {
         ("base/claim.yaml", CLAIM),
     ]);
     for text in ["# Nothing.", "kind: Kustomization", "resources:", "resources: []"] {
-        team.ok(&format!("echo '{text}' >base/kustomization.yaml"));
-        let is_refused = team.run(&with_programs("kustomize build app")).0 != 0;
-        let (_, review) = team.run(&with_programs("cs -q diff"));
-        assert_eq!(review.contains("BROKEN"), is_refused, "{text}: {review}");
+        for directory in ["base", "app"] {
+            team.ok(&format!("git checkout -q .; echo '{text}' >{directory}/kustomization.yaml"));
+            let is_refused = team.run(&with_programs("kustomize build app")).0 != 0;
+            let (_, review) = team.run(&with_programs("cs -q diff"));
+            assert_eq!(review.contains("BROKEN"), is_refused, "{directory}, {text}: {review}");
+        }
     }
 }
 
@@ -113,4 +120,22 @@ fn init_gives_no_directory_the_namespace_of_an_unrelated_one() {
     ]);
     let table = team.ok(&with_programs("cs -q init --person alice >/dev/null 2>&1; sed -n '/^path = \"web\"/,/^$/p' countersign.toml"));
     assert!(table.contains("\"default\""), "{table}");
+}
+
+#[test]
+fn an_old_error_is_not_new_in_a_namesake_or_after_a_rename() {
+    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: all, namespace: argocd}\n\
+        spec:\n  generators: [{list: {elements: [{dir: one}, {dir: two}]}}]\n  template:\n    metadata: {name: same}\n    \
+        spec: {source: {repoURL: 'https://git.example/shop', path: '{{dir}}'}, destination: {namespace: shop}}\n";
+    let team = without_project(&[
+        ("root/set.yaml", set),
+        ("one/a.yaml", &config_map("a")),
+        ("two/kustomization.yaml", "resources: [b.yaml, missing.yaml]\n"),
+        ("two/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ one/a.yaml two/b.yaml");
+    assert!(!text.contains("BROKEN"), "{text}");
+    let (_, text) =
+        team.run(&with_programs("sed -i 's/same/\"{{dir}}\"/' root/set.yaml; cs -q diff"));
+    assert!(text.contains("a new application does not build"), "{text}");
 }

@@ -44,6 +44,14 @@ fn two_clusters() -> Team {
 }
 
 #[test]
+fn an_object_that_moves_in_a_new_cluster_shows_its_risk_and_no_mark() {
+    let team = two_clusters();
+    let (_, text) = team.run("sed -i 's/name: apps/name: shop/' clusters/us/apps.yaml; cs -q diff");
+    assert!(text.contains("old owner may delete") && !text.contains("annotation"), "{text}");
+    assert_eq!(text.matches("+ Kustomization").count(), 1, "{text}");
+}
+
+#[test]
 fn data_loss_in_a_new_cluster_is_denied_and_needs_the_quorum_of_data_loss() {
     let team = two_clusters();
     team.says(&format!("{DROP_CLAIM}; cs diff --fail-on data-loss"), 2, "uploads");

@@ -130,7 +130,8 @@ impl Cause {
         format!("gitops.{}", self.as_str())
     }
 
-    pub(super) fn says(self) -> &'static str {
+    /// What may happen to the object.
+    pub fn says(self) -> &'static str {
         match self {
             Self::Moved => "the old owner may delete it before the new one takes it over",
             Self::OwnerRecreated => "that owner may be deleted and created again",

@@ -24,7 +24,8 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
     let mut report = BuildReport::default();
     for node in changed {
         let application = node.application.id();
-        let earlier = old.iter().find(|old| old.application.id() == application);
+        let namesakes = old.iter().filter(|old| old.application.id() == application);
+        let earlier = namesakes.max_by_key(|old| likeness(&old.inputs, &node.inputs));
         let before = earlier.map(|earlier| &earlier.inputs);
         let mut faults = new_faults(before, &node.inputs);
         // Where nothing built before, the values that a build here lacks may be the cause.
@@ -40,12 +41,34 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
             inputs: Some(node.inputs.paths.clone()),
         }));
         report.faults.extend(new_refusals(&application, before, &node.inputs));
+        report.faults.extend(emptied_kustomizations(&application, before, &node.inputs));
         report.has_gaps |= !node.inputs.gaps.is_empty();
     }
     let forced =
         layout.iter().filter(|(_, (_, owners))| owners.iter().any(|owner| is_forcing(owner)));
     report.forced = forced.map(|(path, _)| path.clone()).collect();
     report
+}
+
+/// They are no gaps, because their effect is known: nothing is deployed from them.
+fn emptied_kustomizations(
+    application: &str,
+    before: Option<&Inputs>,
+    after: &Inputs,
+) -> Vec<BuildFault> {
+    let is_new =
+        |path: &&String| before.is_none_or(|old| !old.empty_kustomizations.contains(*path));
+    let faults = after.empty_kustomizations.iter().filter(is_new).map(|path| {
+        let message = format!("{path} is empty, which Kustomize refuses; write `resources: []`");
+        BuildFault {
+            cause: ApplyErrorCause::Build,
+            application: application.to_owned(),
+            full_message: message.clone(),
+            message,
+            inputs: Some(after.paths.clone()),
+        }
+    });
+    faults.collect()
 }
 
 /// What the schemas of charts refuse in the values, and did not before.

@@ -44,6 +44,8 @@ pub(super) struct Inputs {
     pub(super) gaps: BTreeSet<Failure>,
     /// What the schemas of its charts refuse in the values.
     pub(super) refused_values: BTreeSet<String>,
+    /// The kustomizations without any setting that Argo CD gives to Kustomize.
+    pub(super) empty_kustomizations: BTreeSet<String>,
     /// Whether one of several sources, or a dependency of a chart, was left out as a whole.
     pub(super) is_partial: bool,
     /// The digests of the builds that an outline had no need for. Their objects are missing.
@@ -91,6 +93,7 @@ impl Inputs {
             releases,
             gaps,
             refused_values,
+            empty_kustomizations,
             is_partial,
             skipped,
             skipped_values,
@@ -122,6 +125,7 @@ impl Inputs {
         self.releases.extend(releases);
         self.gaps.extend(gaps);
         self.refused_values.extend(refused_values);
+        self.empty_kustomizations.extend(empty_kustomizations);
         self.is_partial |= is_partial;
         self.skipped.extend(skipped);
         self.skipped_values.extend(skipped_values);

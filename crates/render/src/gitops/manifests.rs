@@ -198,6 +198,7 @@ impl Node {
             &inputs.conditional,
             &inputs.downloads,
             &inputs.refused_values,
+            &inputs.empty_kustomizations,
         ))
     }
 

@@ -66,6 +66,11 @@ impl<'d> Describer<'d> {
                 .unwrap_or_default(),
             parts,
         };
+        if let Some(cause) = marks::Cause::of(&original.before)
+            .filter(|_| self.is_undeclared() && !original.after.is_null())
+        {
+            description.effects.push(vec![Span::text(cause.says())]);
+        }
         // An unread file makes the certainty of a change unknown, which must not read as more certain.
         let reasons = assessment.into_iter().flat_map(|assessment| &assessment.reasons);
         let mut worst = reasons.filter(|reason| reason.class == item.class);
@@ -139,6 +144,14 @@ impl<'d> Describer<'d> {
         parts.len() < count
     }
 
+    /// Whether the plan has the build of an entry point that no target declares. That may be an overlay,
+    /// whose files could forge the marks, so they only add to a row.
+    fn is_undeclared(&self) -> bool {
+        let plan = self.page.plan;
+        plan.effect.target.is_edits()
+            && plan.proposal.target.as_str() != edited_file::OTHER_FILES_TARGET
+    }
+
     /// The change without secrets, and without the annotations that a build has added.
     fn shown_change(&self, change: &Change) -> Change {
         let mut shown = self.masker.map_or_else(|| change.clone(), |masker| masker.change(change));
@@ -147,7 +160,8 @@ impl<'d> Describer<'d> {
                 secrets::label_hidden_values(Arc::make_mut(side));
             }
             let is_marked = marks::ALL.iter().any(|mark| !annotation(side, mark).is_empty());
-            if is_marked && self.page.plan.effect.target.is_entry_point() {
+            if is_marked && (self.page.plan.effect.target.is_entry_point() || self.is_undeclared())
+            {
                 marks::remove_annotations(Arc::make_mut(side), &marks::ALL);
             }
         }

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use countersign_manifest::document::effect::Class;
+
 use super::ChangeContext;
 use super::plan_changes::PlanChanges;
-use super::unread::had_broken_files;
+use super::unread::mended_gaps;
+use crate::span::Span;
 use crate::verb::Verb;
 
 /// Says so in the rows of such deletions. They keep their class.
@@ -18,7 +21,11 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
     }
     for plan in plans {
         let environment = &plan.page.plan.proposal.environment;
-        let was_broken = had_broken_files(&plan.page.plan.effect);
+        let gaps = Vec::from_iter(mended_gaps(&plan.page.plan.effect));
+        // A plan does not say which application had an object. With any other edit, it may be one that did build.
+        let mut edits = plan.page.plan.proposal.sources.iter();
+        let is_only_repair =
+            !gaps.is_empty() && edits.all(|edit| gaps.iter().any(|gap| gap.reads(&edit.path)));
         for object in
             plan.objects.iter_mut().filter(|object| object.description.verb == Verb::Delete)
         {
@@ -26,10 +33,14 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
                 object.make_conditional(
                     "unless the target that adds it takes it over in the same cluster",
                 );
-            } else if was_broken {
+            } else if is_only_repair {
                 object.make_conditional(
                     "if it was ever applied, since a build failed before this change",
                 );
+            } else if !gaps.is_empty() && object.description.risk.class >= Class::Outage {
+                let doubt =
+                    "it may not exist, if it is of an application that did not build before";
+                object.description.effects.push(vec![Span::text(doubt)]);
             }
         }
     }

@@ -17,7 +17,9 @@ use super::opening::{
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::rows::{Entry, without_namespace};
-use super::unread::{repairs_build, repairs_entry_point, was_broken_before};
+use super::unread::{
+    fails_only_in_new_applications, repairs_build, repairs_entry_point, was_broken_before,
+};
 use super::{ChangeContext, ChangeReview};
 use crate::span::{Line, Span, comma_list, plain};
 use crate::verb::Verb;
@@ -83,9 +85,13 @@ pub(crate) fn headline(
         }
         let mut line = places.in_sentence(&broken);
         let repaired = plans_where(plans, |plan| repairs_entry_point(&plan.page.plan.effect));
+        let added =
+            plans_where(plans, |plan| fails_only_in_new_applications(&plan.page.plan.effect));
         let failed = plans_where(plans, |plan| was_broken_before(&plan.page.plan.effect));
         line.push(Span::text(if broken.is_subset(&repaired) {
             ": the build gets further, but still fails."
+        } else if broken.is_subset(&added) {
+            ": a new application does not build."
         } else if broken.is_subset(&failed) {
             ": the build failed before, and has a new error."
         } else if broken.is_subset(&plans_where(plans, |plan| plan.lacks_old_side)) {

@@ -197,23 +197,26 @@ impl<'c> ChangeReview<'c> {
 /// Edits that no target binds have a plan in every environment, and may be those of a base that a
 /// target builds. Their objects are told once, and a note says that no build has them.
 fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
-    let (of_edits, of_targets): (Vec<_>, Vec<_>) =
-        plans.iter_mut().partition(|plan| plan.page.plan.effect.target.is_edits());
-    if of_edits.is_empty() {
-        return;
-    }
+    let is_of_files = |plan: &PlanChanges<'_>| {
+        plan.page.plan.effect.target.is_edits()
+            && plan.page.plan.proposal.target.as_str() == OTHER_FILES_TARGET
+    };
     let mut built = HashSet::new();
-    for object in of_targets.iter().flat_map(|plan| &plan.objects) {
-        built.insert((object.id.clone(), &object.description));
-        // A base often leaves the namespace to its overlays.
-        built.insert((rows::without_namespace(&object.id), &object.description));
+    if plans.iter().any(is_of_files) {
+        for object in plans.iter().filter(|plan| !is_of_files(plan)).flat_map(|plan| &plan.objects)
+        {
+            built.insert((object.id.clone(), object.description.clone()));
+            // A base often leaves the namespace to its overlays.
+            built.insert((rows::without_namespace(&object.id), object.description.clone()));
+        }
     }
     let mut told = HashSet::new();
-    for plan in of_edits {
+    for plan in plans.iter_mut().filter(|plan| plan.page.plan.effect.target.is_edits()) {
         let target = &plan.page.plan.proposal.target;
-        let is_of_files = target.as_str() == OTHER_FILES_TARGET;
+        let is_of_files = is_of_files(plan);
         plan.objects.retain(|object| {
-            let is_built = is_of_files && built.contains(&(object.id.clone(), &object.description));
+            let is_built =
+                is_of_files && built.contains(&(object.id.clone(), object.description.clone()));
             !is_built && told.insert((target, object.id.clone(), object.description.clone()))
         });
         if is_of_files {

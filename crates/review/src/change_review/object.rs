@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
-use countersign_plan::built::BUILT_RULE;
+use countersign_plan::built::{BUILT_RULE, marks};
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::noise::{Omission, Omitted};
@@ -283,7 +283,8 @@ fn is_about_object(reason: &Reason) -> bool {
     let is_general = reason.class < Class::Outage
         && GENERAL_RULES.iter().any(|start| reason.rule.starts_with(start));
     // The rows of its objects say that better.
-    change_notes::is_effect(reason) && !is_general && reason.rule != BUILT_RULE
+    let is_of_build = reason.rule == BUILT_RULE || marks::is_mark(&reason.path);
+    change_notes::is_effect(reason) && !is_general && !is_of_build
 }
 
 /// Everybody knows the kinds of Flux and Argo CD without their groups.

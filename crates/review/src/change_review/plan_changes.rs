@@ -17,7 +17,6 @@ use crate::lost_comments::{self, LostComments};
 use crate::masking::PageMasker;
 use crate::span::{Line, Span, comma_list};
 use crate::text_diff::FileDiff;
-use crate::verb::Verb;
 use crate::{
     Detail, DraftOf, Page, built, module_code, notes, readiness, source_diffs, tracking,
     view_model, ways_on,
@@ -68,12 +67,7 @@ impl<'p> PlanChanges<'p> {
         let items = change::items(page, &losses, context.detail);
         let (unread_items, mut items): (Vec<_>, Vec<_>) =
             items.into_iter().partition(|item| unread::is_unread(page, item));
-        // A chart that fails to build gives up none of its definitions.
-        items.retain(|item| {
-            !(item.verb == Verb::Leave
-                && item.id.kind == "CustomResourceDefinition"
-                && effect.is_broken())
-        });
+        let kept_definitions = unread::take_kept_definitions(effect, &mut items, context.detail);
         let uncompared = unread::take_uncompared(page, &mut items, context.detail);
 
         // A masker numbers secrets in the order in which it meets them.
@@ -110,6 +104,7 @@ impl<'p> PlanChanges<'p> {
             status: PlanStatus::new(page, masker.as_ref()),
             errors: refusals::errors(effect),
         };
+        plan.unread.extend(kept_definitions);
         plan.unread.extend(unread::uncompared_note(effect, &items, uncompared));
         if context.environments_are_guessed && is_draft_of_target && !effect.target.is_entry_point()
         {

@@ -1,16 +1,17 @@
 //! Tells of the parts of a plan that could not be built. Policies count their objects as deleted,
 //! and a review must not read as if they were.
 
+use std::collections::BTreeSet;
+
 use countersign_manifest::document::build_gap::{BuildGap, GapCause, explain_reason};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 
 use super::noise::Omission;
-use super::object::Risk;
-use super::object::{ObjectChange, Part};
+use super::object::{ObjectChange, Part, Risk, short_id};
 use super::plan_changes::PlanChanges;
 use super::{ChangeContext, group_by};
-use crate::built::Story;
+use crate::built::{Story, parse_subject};
 use crate::change::ChangeItem;
 use crate::span::{Line, Span, comma_list};
 use crate::verb::Verb;
@@ -122,16 +123,16 @@ fn was_mistake(gap: &BuildGap<'_>) -> bool {
     )
 }
 
-/// Whether the change mends a mistake that kept an application from being built.
-pub(super) fn had_broken_files(effect: &Effect) -> bool {
-    closed_gaps(effect).any(|gap| was_mistake(&gap) && !gap.awaits_download())
+/// The mistakes that kept applications from being built, and that the change mends.
+pub(super) fn mended_gaps(effect: &Effect) -> impl Iterator<Item = BuildGap<'_>> {
+    closed_gaps(effect).filter(|gap| was_mistake(gap) && !gap.awaits_download())
 }
 
 /// Whether the files of an application were broken before the change, and none are after it.
 pub(super) fn repairs_build(effect: &Effect) -> bool {
     let mut records =
         effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
-    had_broken_files(effect)
+    mended_gaps(effect).next().is_some()
         && !records.any(|record| was_mistake(&BuildGap::of_side(&record.after)))
 }
 
@@ -149,6 +150,29 @@ pub(super) fn was_broken_before(effect: &Effect) -> bool {
         && broken
             .map(|record| BuildGap::of_side(&record.before))
             .all(|old| was_mistake(&old) && !old.awaits_download())
+}
+
+/// Whether only applications that the change adds fail. After a rename, their errors may be old ones.
+pub(super) fn fails_only_in_new_applications(effect: &Effect) -> bool {
+    let added = effect.changes.iter().filter(|change| change.before.is_null());
+    let added = BTreeSet::from_iter(added.map(|change| short_id(&change.id)));
+    let mut applications = effect.build_errors().map(|error| parse_subject(&error.subject));
+    applications.all(|application| application.is_some_and(|id| added.contains(&id)))
+}
+
+/// Takes out the definitions that a broken plan leaves behind, and names them in a line. A chart that fails
+/// to build gives up none, and the plan does not say whose they are.
+pub(super) fn take_kept_definitions(
+    effect: &Effect,
+    items: &mut Vec<ChangeItem>,
+    detail: Detail,
+) -> Option<Line> {
+    let kept = Vec::from_iter(items.extract_if(.., |item| {
+        item.verb == Verb::Leave && item.id.kind == "CustomResourceDefinition" && effect.is_broken()
+    }));
+    let mut line = vec![Span::text("Not rendered, and not deleted: ")];
+    line.extend(comma_list(&kept, detail, |item| Span::Object(item.id.clone())));
+    (!kept.is_empty()).then_some(line)
 }
 
 /// Takes out the objects that may only seem new, and counts them. Who signs has to accept them as

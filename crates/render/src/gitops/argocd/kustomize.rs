@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use super::application::Source;
 use crate::gitops::failure::Built;
 use crate::gitops::inputs::Inputs;
+use crate::gitops::kustomize::has_no_setting;
 use crate::gitops::kustomize::set_by_name;
 use crate::gitops::output::Output;
 use crate::gitops::tree::locate;
@@ -54,6 +55,9 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
         if !is_skipped && !file.texts("components").contains(&component) {
             file.slot("components").push(component);
         }
+    }
+    if has_no_setting(&file) {
+        inputs.empty_kustomizations.extend(place.tree.kustomization(place.folder));
     }
     source.context.kustomize(source.application, place, file, inputs)
 }

@@ -79,6 +79,12 @@ impl Overlay {
     }
 }
 
+/// Whether Kustomize refuses a kustomization as empty. Flux adds a setting to the one that it builds.
+pub(super) fn has_no_setting(kustomization: &Value) -> bool {
+    let mut members = kustomization.members("").into_iter();
+    members.all(|(name, member)| member.is_null() || name == "apiVersion" || name == "kind")
+}
+
 impl Engine {
     /// Reads the kustomization of a folder.
     pub(super) fn kustomization(&self, place: Place<'_>, inputs: &mut Inputs) -> Built<Value> {

@@ -62,9 +62,7 @@ impl<'r> Rewriter<'r> {
             self.inputs.nearby.insert(self.place.folder.to_owned());
         }
         // Kustomize refuses a base without any setting, and must get the chance to.
-        let mut settings = written.members("").into_iter().filter(|(_, member)| !member.is_null());
-        let is_empty_base = !self.above.is_empty()
-            && settings.all(|(name, _)| name == "apiVersion" || name == "kind");
+        let is_empty_base = !self.above.is_empty() && super::has_no_setting(&written);
         let mut value = if is_empty_base { json!({}) } else { json!({"resources": []}) };
         // Go matches the names of fields in any case.
         for (name, member) in written.members("").into_iter().filter(|(_, one)| !one.is_null()) {
