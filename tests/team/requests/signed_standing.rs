@@ -111,6 +111,9 @@ fn a_new_rule_reaches_only_the_files_and_keys_of_its_objects() {
         "WIDE",
     );
     assert!(team.run("cs doctor").1.contains("countersign-verify accepts any word under any key"));
+    let narrow = "narrow --object 'apps/Deployment/*/*' --field /spec/paused --source-path /base/ --source-key paused";
+    let shown = team.says(&format!("{create} {narrow}"), 0, "/base/");
+    assert!(!shown.contains("WIDE"), "{shown}");
 }
 
 #[test]

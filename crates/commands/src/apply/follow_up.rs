@@ -107,7 +107,7 @@ impl MergeJob<'_> {
         let newest = succession.current(merged.bytes());
         let ledger = LedgerSelection::for_plan(merged.bytes()).open(trusted, session)?;
         if ledger.outcome(Digest::of(newest)).is_some_and(Outcome::is_final)
-            && left_by_correction(newest, &ledger).is_empty()
+            && left_by_correction(newest, &ledger)?.is_empty()
         {
             succession.open = None;
         }

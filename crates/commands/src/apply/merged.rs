@@ -441,8 +441,8 @@ impl MergeJob<'_> {
             merge.new_plan_hints.insert(self.revert_or_keep_hint());
         } else if let Some(ended) = end.and_then(|end| hint_if_ended(name, end)) {
             retry = Retry::IsUseless;
-            merge
-                .add_hint(format!("{ended}: see `countersign status plans/{}`", shell_quote(name)));
+            let hint = format!("{ended}: see `countersign status plans/{}`", shell_quote(name));
+            merge.new_plan_hints.insert(hint);
             outcome.causes = vec![ended];
             outcome.next = vec!["correct it in a new pull request".to_owned()];
         } else if self.is_past_signing(refused)?
