@@ -22,7 +22,10 @@ const UNSIGNED_SOURCES: &str = "Some files pass without a signature, only becaus
 /// The notice for a change that passes under `sign-from`.
 const BELOW_SIGN_FROM: &str = "This change is not signed. Its class is below `sign-from`, so a review on the Git host is enough.";
 
-/// What passes only because the project's settings are looser than those that `init` writes.
+/// The notice for a pull request that the audit would refuse after a rebase.
+const CANCELLED_EDITS: &str = "Squash this pull request, or give it a merge commit. Some of its commits edit files that need signatures, and the result does not. After a rebase or a fast-forward, the audit would report them as unsigned.";
+
+/// What passes only with a condition, or because the project's settings are looser than those that `init` writes.
 pub(super) fn notices(checked: &RequestCheck) -> impl Iterator<Item = &'static str> {
     let rules = checked.unguarded_rules.then_some(UNGUARDED_RULES);
     let is_unsigned = checked.plans.iter().any(|plan| plan.is_unsigned());
@@ -30,6 +33,7 @@ pub(super) fn notices(checked: &RequestCheck) -> impl Iterator<Item = &'static s
         .into_iter()
         .chain(checked.unsigned_sources.then_some(UNSIGNED_SOURCES))
         .chain(is_unsigned.then_some(BELOW_SIGN_FROM))
+        .chain(checked.has_cancelled_edits.then_some(CANCELLED_EDITS))
 }
 
 pub(super) fn run(report_only: bool, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {

@@ -25,6 +25,12 @@ fn one_environment_cannot_approve_the_text_of_a_file_that_another_shares() {
     team.says("sed -i s/one/two/ common/b.yaml; cs plan; approve bob; check", 0, "env prod");
     let edit = "branch two; echo two > common/notes.txt; cs plan --env prod; approve bob; check";
     team.says(edit, 13, "several environments share it");
+    // Nor can it move an object of the other, which its plan does not show.
+    let edit = "branch three; mkdir common/old
+        { cat common/b.yaml; echo ---; sed 's/shop/trial/; s/name: b/name: c/' common/b.yaml; } > common/old/b.yaml
+        sed -i s/shop/trial/ common/b.yaml; cs plan --env dev; approve bob
+        git worktree add -q --detach ../base main; cs verify --request --trusted ../base";
+    team.says(edit, 13, "also moves ConfigMap shop/b");
 }
 
 #[test]
@@ -52,4 +58,15 @@ fn a_module_is_listed_as_unplanned_until_it_has_a_plan() {
     assert_eq!(team.json("check --report-only")["unplanned"], json!(["prod/infra"]));
     team.ok("cs plan --base main --source-only 'no credentials'");
     assert_eq!(team.json("check --report-only")["unplanned"], json!([]));
+}
+
+#[test]
+fn commits_that_cancel_out_get_the_advice_to_squash() {
+    let team = Team::new("", &[]);
+    let plain = team
+        .ok("echo one > README.md; git add -A; git commit -qm one; echo two > README.md; check");
+    assert!(!plain.contains("Squash"), "{plain}");
+    team.ok("sed -i s/one/two/ manifests/a.yaml; git commit -qam try; git revert --no-edit HEAD");
+    team.says("check", 0, "Squash this pull request");
+    team.says("cat ../comment", 0, "Squash this pull request");
 }

@@ -47,6 +47,12 @@ fn a_routine_edit_carries_no_other_file_along() {
             "moves to another file",
             "moves to another file",
         ),
+        (
+            "copy",
+            "sed s/one/two/ manifests/a.yaml > manifests/z.yaml",
+            "manifests/z.yaml defines an object a second time",
+            "a second time",
+        ),
     ] {
         team.says(&format!("branch {name}; {NEW_TAG}; {edit}; check"), 11, reason);
         team.says("grep because ../comment", 0, verdict);

@@ -197,6 +197,7 @@ pub fn admit(
                 ended_standing: Vec::new(),
                 unguarded_rules: false,
                 unsigned_sources: false,
+                has_cancelled_edits: false,
                 new_entry_points: None,
             };
             return Ok(Admission { check, left_out, misfits, surplus });

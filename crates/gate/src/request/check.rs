@@ -1,6 +1,8 @@
 //! Checks the pull request or push that is checked out. All rules come from before it; its own
 //! checkout is only inspected.
 
+use std::collections::BTreeSet;
+
 use countersign_change::request::{
     ChangeSet, LapsedRejection, Records, RequestError, WorkTree, export_trusted_side,
 };
@@ -8,6 +10,7 @@ use countersign_core::trust::quorum::Editors;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::rules::Need;
 
 use super::account::PathState;
 use super::base::trust_rollback_error;
@@ -102,6 +105,8 @@ pub struct RequestCheck {
     pub new_entry_points: Option<String>,
     /// Whether files pass only because no effect of theirs is known, which `sign-sources` would end.
     pub unsigned_sources: bool,
+    /// Whether it needs no signature as a whole, although some of its commits would.
+    pub has_cancelled_edits: bool,
 }
 
 impl CheckInputs<'_> {
@@ -192,7 +197,9 @@ pub fn check(
         });
     let proposed_standing =
         proposed.iter().filter_map(|folder| Standing::open(folder, trusted, now).ok()).collect();
+    let needs_no_signature = plans.is_empty() && judgement.mergeable().is_ok();
     Ok(RequestCheck {
+        has_cancelled_edits: needs_no_signature && has_cancelled_edits(&changes, &head, inputs)?,
         new_entry_points: changes.new_entry_points_notice(&trusted.config),
         changes,
         plans,
@@ -204,6 +211,28 @@ pub fn check(
         unguarded_rules,
         unsigned_sources,
     })
+}
+
+/// Whether commits of an open pull request edit a path that needs signatures, and later ones take that back.
+/// After a rebase, they look like an unsigned push and its revert. The check cannot know the merge method.
+fn has_cancelled_edits(
+    changes: &ChangeSet,
+    head: &ObjectId,
+    CheckInputs { tree, base, trusted, stage, .. }: CheckInputs<'_>,
+) -> Result<bool, WorkflowError> {
+    if stage != Stage::Open || !trusted.config.sign_sources {
+        return Ok(false);
+    }
+    let commits = tree.repository().commits_to_rebase(base, head)?;
+    if commits.len() < 2 {
+        return Ok(false);
+    }
+    let rules = trusted.for_verifier(&changes.prefix);
+    let kept = BTreeSet::from_iter(changes.differences.iter().map(|file| &file.path));
+    let edits = tree.repository().changes_of(&Vec::from_iter(&commits), &[])?;
+    let mut cancelled = edits.iter().flatten().filter(|file| !kept.contains(&file.path));
+    Ok(cancelled
+        .any(|file| !matches!(rules.need(&file.path), Need::Nothing | Need::HarmlessContent)))
 }
 
 fn read_and_build(

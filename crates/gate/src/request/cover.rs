@@ -6,20 +6,23 @@ use countersign_change::request::{
     ChangeSet, ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
 };
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::ids::Label;
+use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::edited_file::{self, GROUP};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{kustomization, object};
 use countersign_plan::built::records::{Record, binding_files};
+use countersign_plan::check::directory::edited_objects;
 use countersign_plan::{Plan, rebase};
-use countersign_project::config::Config;
+use countersign_project::config::{Config, DirectoryTarget};
 use countersign_project::secrets::manifest_files;
 use serde::Serialize;
 
 use super::account::PathState;
 use super::judge::OfferedPlan;
+
+const SHARED_TEXT: &str = "several environments share it, and the edit changes more than their objects; leave it out of all but one with `exclude`";
 
 /// A changed file that a plan covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -69,9 +72,8 @@ struct Candidate<'p> {
     files: BTreeSet<String>,
     /// The first of them that differs between the pull request and the plan.
     differs: Option<String>,
-    /// Files shared with other environments in which more than objects change. It is ambiguous
-    /// whose approval they need.
-    contested: BTreeSet<String>,
+    /// Files shared with other environments in which more than its own objects change, each with the reason.
+    contested: BTreeMap<String, String>,
 }
 
 impl Coverage {
@@ -202,7 +204,7 @@ fn candidate<'p>(
                 has_operations(&asked.operations, operations.iter(), &tracking.forgets)
             });
         let differs = if same { None } else { files.first().cloned() };
-        return Some(Candidate { name, approved, files, differs, contested: BTreeSet::new() });
+        return Some(Candidate { name, approved, files, differs, contested: BTreeMap::new() });
     }
     // Only a plan of a directory can cover its files.
     document.effect.target.folder()?;
@@ -220,13 +222,36 @@ fn candidate<'p>(
     let changes = document.effect.changes.iter().map(|change| &change.id);
     let beyond_objects: BTreeSet<&str> =
         changes.filter(|id| id.group == GROUP).map(|id| id.name.as_str()).collect();
-    let contested = files.iter().filter(|(path, file)| {
-        beyond_objects.contains(edited_file::encode_path(&file.path).as_str())
-            && !built
-            && owners(config, path).iter().any(|owner| owner.environment != environment)
-    });
-    let contested = contested.map(|(path, _)| path.clone()).collect();
+    let mut contested = BTreeMap::new();
+    for (path, file) in files.iter().filter(|_| !built) {
+        if owners(config, path).iter().all(|owner| owner.environment == environment) {
+            continue;
+        }
+        if beyond_objects.contains(edited_file::encode_path(&file.path).as_str()) {
+            contested.insert(path.clone(), SHARED_TEXT.to_owned());
+        } else if let Some(id) = find_foreign_object(file, declared.as_directory()?) {
+            let because = format!(
+                "the edit also moves {}, which is not of {environment}; move the objects of each environment in a pull request of their own",
+                object::display_id(&id)
+            );
+            contested.insert(path.clone(), because);
+        }
+    }
     Some(Candidate { name, approved, files: files.into_keys().collect(), differs, contested })
+}
+
+/// An object of another target that enters or leaves a file. A plan has no change for an object that only
+/// moves, although its deployer may not read the new file.
+fn find_foreign_object(file: &FileChange, target: &DirectoryTarget) -> Option<ResourceId> {
+    let place = |named: &ResourceRef| {
+        object::with_default_namespace(named, target.namespace.as_ref())
+            .unwrap_or_else(|| object::without_ignored_namespace(named))
+    };
+    let objects = edited_objects(std::slice::from_ref(file), &place).unwrap_or_default();
+    objects
+        .iter()
+        .map(|object| object.resource.id())
+        .find(|id| id.group != GROUP && !target.covers(id))
 }
 
 /// The one approved plan that covers this change.
@@ -244,9 +269,10 @@ fn find_covering_plan<'p>(
     }
     let about: Vec<&Candidate<'p>> =
         candidates.iter().filter(|one| one.files.contains(path)).collect();
-    if let Some(plan) = about.iter().find(|one| one.contested.contains(path)) {
-        let because = "several environments share it, and the edit changes more than their objects; leave it out of all but one with `exclude`";
-        return refuse(because.to_owned(), Some(plan.name), false);
+    for plan in &about {
+        if let Some(because) = plan.contested.get(path) {
+            return refuse(because.clone(), Some(plan.name), false);
+        }
     }
     let whole: Vec<&&Candidate<'p>> = about.iter().filter(|one| one.differs.is_none()).collect();
     let approved: Vec<&str> = whole.iter().filter(|one| one.approved).map(|one| one.name).collect();

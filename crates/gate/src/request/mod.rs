@@ -19,6 +19,7 @@ mod proof;
 mod pull_request;
 mod replacements;
 mod revocations;
+mod second_definition;
 mod signed_sources;
 mod standing;
 mod stop;

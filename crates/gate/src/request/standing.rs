@@ -23,7 +23,7 @@ use countersign_project::workflow_error::WorkflowError;
 use super::check::{CheckInputs, Stage};
 use super::examine::ExaminedPlan;
 use super::surroundings::Surroundings;
-use super::{own_effects, replacements};
+use super::{own_effects, replacements, second_definition};
 use crate::standing::{FOLDER, Standing, StandingError, StandingFolder, TERMS_FILE};
 use crate::unsigned::NeedsSignature;
 use crate::{
@@ -230,7 +230,7 @@ impl Unplanned<'_> {
         }
         let examined =
             self.examine(plan, &Submission::Unsigned(self.merge.clone()), surroundings)?;
-        // This builds once for each file, so it comes last.
+        // These build or search, so they come last.
         if self.target.render_settings().is_some()
             && let Some(reason) = own_effects::find_idle_source(
                 &self.sources,
@@ -238,6 +238,12 @@ impl Unplanned<'_> {
                 self.inputs,
                 surroundings,
             )?
+        {
+            return Ok(Err(reason));
+        }
+        if let Some(plain) = self.target.as_directory().filter(|target| target.render.is_none())
+            && let Some(reason) =
+                second_definition::find(&self.edits, plain, self.changes, self.inputs.tree)?
         {
             return Ok(Err(reason));
         }

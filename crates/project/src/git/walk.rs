@@ -78,6 +78,18 @@ impl Repository {
         Ok(commits.into_iter().map(|commit| (commit.id.clone(), commit)).collect())
     }
 
+    /// The commits that a rebase of `head` onto `base` would copy.
+    ///
+    /// # Errors
+    /// [`GitError`].
+    pub fn commits_to_rebase(
+        &self,
+        base: &ObjectId,
+        head: &ObjectId,
+    ) -> Result<Vec<Commit>, GitError> {
+        self.list_commits(&["--no-merges", &format!("{base}..{head}")])
+    }
+
     /// The commits that some arguments of `git rev-list` select, in its order.
     pub(super) fn list_commits(&self, selection: &[&str]) -> Result<Vec<Commit>, GitError> {
         let format = "--format=%H %T %P%x00%ct%x00%an%x00%ae%x00%at%x00%cn%x00%ce";

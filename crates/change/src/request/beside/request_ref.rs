@@ -60,6 +60,8 @@ pub enum ObstacleCause {
     NotRendered,
     /// It may be code that the command of a target runs.
     CommandInput,
+    /// It adds an object that another file has.
+    SecondDefinition,
 }
 
 impl fmt::Display for FileObstacle {
@@ -71,6 +73,9 @@ impl fmt::Display for FileObstacle {
                 "the edit of {path} changes no object (it is overridden, unused or cosmetic), and each file needs an effect of its own to pass unsigned"
             ),
             ObstacleCause::NotRendered => write!(f, "the effect of {path} is not fully known"),
+            ObstacleCause::SecondDefinition => {
+                write!(f, "{path} defines an object a second time, and may replace it")
+            }
             ObstacleCause::CommandInput => {
                 write!(f, "{path} is an input of a command, and always needs people")
             }
