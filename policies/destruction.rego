@@ -87,8 +87,12 @@ deny contains object.union({"id": "stateful_removed"}, denial) if {
 	lib.at_least(change, "disruptive")
 	not loses_data(change) # data_loss denies that under the same conditions
 	not loss_allowed(change)
-	denial := lib.removal_denial(change, "uses persistent data and is removed")
+	denial := lib.removal_denial(change, stateful_loss(change))
 }
+
+stateful_loss(change) := "uses persistent data, and this change takes a replacement" if {
+	"create" in change.actions
+} else := "uses persistent data and is removed"
 
 # What takes other objects along that the plan does not list; data_loss leaves these to the two
 # rules below, which say more.

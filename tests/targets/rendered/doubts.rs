@@ -139,3 +139,29 @@ fn an_old_error_is_not_new_in_a_namesake_or_after_a_rename() {
         team.run(&with_programs("sed -i 's/same/\"{{dir}}\"/' root/set.yaml; cs -q diff"));
     assert!(text.contains("a new application does not build"), "{text}");
 }
+
+#[test]
+fn settings_beside_manifests_are_not_understood() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("root/values.yaml", "tls: true\n"),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let (code, text) = team.run(&with_programs("echo 'tls: false' >root/values.yaml; cs -q diff --fail-on outage"));
+    assert!(code != 0 && text.contains("not understood") && text.contains("+tls: false"), "{text}");
+}
+
+#[test]
+fn a_chart_that_demands_an_api_of_the_cluster_is_not_broken() {
+    let template = "{{ if and .Values.watch (not (.Capabilities.APIVersions.Has \"watch.example.com/v1\")) }}\
+        {{ fail \"install watch.example.com/v1\" }}{{ end }}\n";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
+        ("app/values.yaml", "watch: false\n"),
+        ("app/templates/a.yaml", &format!("{template}{}", config_map("a"))),
+    ]);
+    team.ok(&with_programs("echo 'watch: true' >app/values.yaml; helm template app -a watch.example.com/v1"));
+    let (code, text) = team.run(&with_programs("cs -q diff --fail-on outage"));
+    assert!(code != 0 && !text.contains("BROKEN") && text.contains("watch.example.com/v1"), "{text}");
+}

@@ -296,8 +296,10 @@ impl<'d> Describer<'d> {
             (item.class >= Class::Outage && !item.is_refused) || Mark::of(item) == Mark::Delete;
         let names_users = is_harmful || self.context.is_verbose;
         let is_named = |id: &ResourceId| item.cascade.contains(id) || item.names(id);
-        let users: Vec<&ResourceId> =
+        let mut users: Vec<&ResourceId> =
             item.dependents.iter().filter(|id| names_users && !is_named(id)).collect();
+        // The other dependents of an application only lie in a directory with the name of its path.
+        users.retain(|id| !built::is_application(&item.id) || built::is_application(id));
         let deleted = Vec::from_iter(&item.cascade);
         notes.extend(change_notes::dependents(&deleted, &users, self.context.detail));
         if self.context.is_verbose {

@@ -211,3 +211,22 @@ fn a_lower_minimum_removes_no_guard_and_needs_people() {
     assert!(lower.of(RANGE).flags.is_empty() && lower.of(RANGE).is_unconfirmed());
     assert_eq!(edit("200m").of(RANGE).class, Class::Outage);
 }
+
+#[test]
+fn only_a_load_balancer_that_exists_can_lose_its_address() {
+    const SERVICE: &str = "/Service/shop/x";
+    let pinned = json!({"metallb.universe.tf/loadBalancerIPs": "192.0.2.1"});
+    let network = json!({"service.beta.kubernetes.io/aws-load-balancer-type": "nlb"});
+    for (kind, old, new, is_outage) in [
+        ("LoadBalancer", &pinned, &json!({"metallb.io/loadBalancerIPs": "192.0.2.1"}), false),
+        ("LoadBalancer", &pinned, &json!({"metallb.io/loadBalancerIPs": "192.0.2.2"}), true),
+        ("NodePort", &json!({}), &network, false),
+        ("LoadBalancer", &json!({}), &network, true),
+    ] {
+        let mut service = custom("v1", "Service", json!({"type": kind}));
+        service["metadata"]["annotations"] = old.clone();
+        let outcome = folder([service]).update(SERVICE, "/metadata/annotations", new.clone()).run();
+        assert_eq!(outcome.of(SERVICE).class == Class::Outage, is_outage, "{kind} {new}");
+        assert!(is_outage || outcome.of(SERVICE).is_unconfirmed());
+    }
+}

@@ -11,7 +11,7 @@ use crate::gitops::inputs::Inputs;
 use crate::gitops::kustomize::Place;
 use crate::gitops::output::{Output, parse_documents};
 use crate::gitops::pattern::{Wildcard, glob};
-use crate::gitops::tree::{Files, relative};
+use crate::gitops::tree::{Blob, Files, relative};
 use crate::gitops::value::Fields;
 
 pub(in crate::gitops) fn build(
@@ -30,7 +30,7 @@ pub(in crate::gitops) fn build(
     if recurse {
         tree.report_submodules(folder, inputs);
     }
-    let mut files = Files::new();
+    let mut paths = Vec::new();
     for (path, _) in tree.entries(folder) {
         let name = relative(path, folder);
         if (name.contains('/') && !recurse)
@@ -44,9 +44,18 @@ pub(in crate::gitops) fn build(
             jsonnet::record_imports(engine, tree, path, &libraries, inputs)?;
             inputs.gaps.insert(Failure::new("it needs Jsonnet"));
         } else if [".yaml", ".yml", ".json"].iter().any(|end| name.ends_with(end)) {
-            let file = inputs.file(tree, path);
-            files.extend(inputs.tolerate(file).map(|blob| (path.clone(), blob)));
+            paths.push(path);
         }
+    }
+    // Argo CD skips a file of settings, but a script may read it. In a project, people sign it anyway.
+    if engine.setup.settings.is_discovered {
+        engine.load(paths.iter().filter_map(|path| tree.files.get(*path)))?;
+        paths.retain(|path| !tree.files.get(*path).and_then(Blob::loaded).is_some_and(has_only_settings));
+    }
+    let mut files = Files::new();
+    for path in paths {
+        let file = inputs.file(tree, path);
+        files.extend(inputs.tolerate(file).map(|blob| (path.clone(), blob)));
     }
     inputs.paths.retain(|path| !engine.is_plan_file(path));
     engine.step(&("directory", &files), |_| {
@@ -67,4 +76,11 @@ pub(in crate::gitops) fn build(
         objects.retain(|one| one.value.has("kind") && one.value.has("metadata"));
         Ok(objects)
     })
+}
+
+/// Whether a file has content, and certainly no object. Escapes and other encodings could hide one.
+fn has_only_settings(bytes: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(bytes);
+    let may_have_object = text.contains("kind") || text.contains(['\\', '\0']);
+    !may_have_object && text.contains(':')
 }

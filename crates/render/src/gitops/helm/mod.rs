@@ -11,6 +11,7 @@ mod varying;
 
 use std::sync::Arc;
 
+use countersign_manifest::object::is_builtin;
 use countersign_core::collect::CollectMap as _;
 use serde::Serialize;
 use serde_json::Value;
@@ -23,7 +24,7 @@ use countersign_project::config::HelmOptions;
 
 pub(super) use self::ignored_values::SharedValues;
 use super::engine::Engine;
-use super::failure::{Built, Failure};
+use super::failure::{Blame, Built, Failure};
 use super::inputs::Inputs;
 use super::output::{Output, parse_documents};
 use super::program::{Invocation, Tool};
@@ -184,6 +185,9 @@ impl Engine {
                 let gap = Failure::external("the chart does not render without its dependencies");
                 return Err(gap.because(failure.detail));
             }
+            Err(failure) if self.names_unknown_api(&failure, chart, release)? => {
+                return Err(Failure { blame: Blame::Unknown, ..failure });
+            }
             result => result?,
         };
         ChartRelease::record(chart, release, inputs);
@@ -192,6 +196,15 @@ impl Engine {
             inputs.conditional.insert(output.key.clone());
         }
         Ok(output)
+    }
+
+    /// Whether a chart fails with the name of an API that it asks for. The cluster may have what Git does not.
+    fn names_unknown_api(&self, failure: &Failure, chart: &Chart, release: &Release) -> Built<bool> {
+        let mut groups = self.api_groups(chart, release)?.into_iter().filter(|group| !is_builtin(group));
+        Ok(groups.any(|group| {
+            let start = format!("{group}/v");
+            failure.detail.contains(&start) && !release.api_versions.iter().any(|api| api.starts_with(&start))
+        }))
     }
 
     /// Whether a cluster may get other objects than a build here gives.

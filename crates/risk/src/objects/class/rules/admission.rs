@@ -105,8 +105,7 @@ fn check_fail_closed(
         Known::Yes => {}
     }
     if spares_workloads(list(hook, "/rules")) {
-        let says =
-            "the custom resources that it matches cannot be written while its webhook is down";
+        let says = "the objects that it matches cannot be written while its webhook is down";
         out.add(DISRUPTIVE, POSSIBLE, "webhook.closed", says);
     } else {
         let says = "all writes that it matches fail while its webhook is down, even those that would repair it";
@@ -114,14 +113,18 @@ fn check_fail_closed(
     }
 }
 
-/// Whether some rules match only custom resources and their definitions, so that pods start and can be
-/// repaired whatever is refused.
+/// Whether some rules match only Ingresses, custom resources and their definitions, so that pods start and
+/// can be repaired whatever is refused.
 fn spares_workloads(rules: &[Value]) -> bool {
-    let mut groups = rules.iter().flat_map(|rule| strings(rule, "/apiGroups")).peekable();
-    groups.peek().is_some()
-        && groups.all(|group| {
-            group == "apiextensions.k8s.io" || (group.contains('.') && !is_builtin(group))
-        })
+    let is_custom = |group: &str| {
+        group == "apiextensions.k8s.io" || (group.contains('.') && !is_builtin(group))
+    };
+    let spares = |rule: &Value| {
+        let groups = Vec::from_iter(strings(rule, "/apiGroups"));
+        list(rule, "/resources") == ["ingresses"]
+            || (!groups.is_empty() && groups.into_iter().all(is_custom))
+    };
+    !rules.is_empty() && rules.iter().all(spares)
 }
 
 /// Whether the API server calls a webhook as it did. A chart that makes its own certificate renders

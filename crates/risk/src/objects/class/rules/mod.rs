@@ -32,6 +32,7 @@ mod service_ports;
 mod stateful;
 mod storage;
 mod networking;
+mod load_balancer;
 mod network_policy;
 pub(super) mod rbac_diff;
 mod replaced_inputs;
@@ -68,6 +69,7 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     custom::evaluate(context, out);
     neighbors::evaluate(context, out);
     // These come last, because they lower what the other rules only feared.
+    load_balancer::evaluate(context, out);
     moved_group::evaluate(context, out);
     replaced_routes::evaluate(context, out);
     embedded_pods::evaluate(context, out);

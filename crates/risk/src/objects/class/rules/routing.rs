@@ -63,9 +63,10 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         out.add(DISRUPTIVE, CERTAIN, "traffic.shifted", says);
     }
     let published: BTreeSet<&str> = backends(&before).collect();
-    let has_new_backend = backends(&after).any(|backend| !published.contains(backend));
-    if has_new_backend && (!moved.is_empty() || !lost.is_empty()) {
-        out.flags(&[Flag::Exposure]);
+    let new_backend = backends(&after).find(|backend| !published.contains(backend));
+    if let Some(backend) = new_backend.filter(|_| !moved.is_empty() || !lost.is_empty()) {
+        let says = format!("now publishes the backend {}", quote::name(backend));
+        out.flag(Flag::Exposure, "traffic.backend-added", says);
     }
     let is_new = |(entrance, all): &(&Entrance, &BTreeMap<Destination, bool>)| {
         !before.0.contains_key(entrance)
@@ -85,7 +86,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         out.flag(Flag::Exposure, "traffic.way-added", says);
     }
     // A further backend is usually a canary, but it may be any Service.
-    if has_new_backend || !diverted.is_empty() || has_other_requirements(&before, &after) {
+    if new_backend.is_some() || !diverted.is_empty() || has_other_requirements(&before, &after) {
         out.leave_to_people();
         if lost.is_empty() && moved.is_empty() && added.is_empty() {
             out.add(
