@@ -147,7 +147,8 @@ fn settings_beside_manifests_are_not_understood() {
         ("root/values.yaml", "tls: true\n"),
         ("app/a.yaml", &config_map("a")),
     ]);
-    let (code, text) = team.run(&with_programs("echo 'tls: false' >root/values.yaml; cs -q diff --fail-on outage"));
+    let (code, text) = team
+        .run(&with_programs("echo 'tls: false' >root/values.yaml; cs -q diff --fail-on outage"));
     assert!(code != 0 && text.contains("not understood") && text.contains("+tls: false"), "{text}");
 }
 
@@ -161,7 +162,12 @@ fn a_chart_that_demands_an_api_of_the_cluster_is_not_broken() {
         ("app/values.yaml", "watch: false\n"),
         ("app/templates/a.yaml", &format!("{template}{}", config_map("a"))),
     ]);
-    team.ok(&with_programs("echo 'watch: true' >app/values.yaml; helm template app -a watch.example.com/v1"));
+    team.ok(&with_programs(
+        "echo 'watch: true' >app/values.yaml; helm template app -a watch.example.com/v1",
+    ));
     let (code, text) = team.run(&with_programs("cs -q diff --fail-on outage"));
-    assert!(code != 0 && !text.contains("BROKEN") && text.contains("watch.example.com/v1"), "{text}");
+    assert!(
+        code != 0 && !text.contains("BROKEN") && text.contains("watch.example.com/v1"),
+        "{text}"
+    );
 }

@@ -50,7 +50,9 @@ pub(in crate::gitops) fn build(
     // Argo CD skips a file of settings, but a script may read it. In a project, people sign it anyway.
     if engine.setup.settings.is_discovered {
         engine.load(paths.iter().filter_map(|path| tree.files.get(*path)))?;
-        paths.retain(|path| !tree.files.get(*path).and_then(Blob::loaded).is_some_and(has_only_settings));
+        paths.retain(|path| {
+            !tree.files.get(*path).and_then(Blob::loaded).is_some_and(has_only_settings)
+        });
     }
     let mut files = Files::new();
     for path in paths {

@@ -11,8 +11,8 @@ mod varying;
 
 use std::sync::Arc;
 
-use countersign_manifest::object::is_builtin;
 use countersign_core::collect::CollectMap as _;
+use countersign_manifest::object::is_builtin;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -199,11 +199,18 @@ impl Engine {
     }
 
     /// Whether a chart fails with the name of an API that it asks for. The cluster may have what Git does not.
-    fn names_unknown_api(&self, failure: &Failure, chart: &Chart, release: &Release) -> Built<bool> {
-        let mut groups = self.api_groups(chart, release)?.into_iter().filter(|group| !is_builtin(group));
+    fn names_unknown_api(
+        &self,
+        failure: &Failure,
+        chart: &Chart,
+        release: &Release,
+    ) -> Built<bool> {
+        let mut groups =
+            self.api_groups(chart, release)?.into_iter().filter(|group| !is_builtin(group));
         Ok(groups.any(|group| {
             let start = format!("{group}/v");
-            failure.detail.contains(&start) && !release.api_versions.iter().any(|api| api.starts_with(&start))
+            failure.detail.contains(&start)
+                && !release.api_versions.iter().any(|api| api.starts_with(&start))
         }))
     }
 
