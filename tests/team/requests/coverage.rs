@@ -17,7 +17,11 @@ namespaces = ["trial"]
 
 #[test]
 fn one_environment_cannot_approve_the_text_of_a_file_that_another_shares() {
-    let notes = [("common/b.yaml", &*config_map("b")), ("common/notes.txt", "one\n")];
+    let notes = [
+        ("common/b.yaml", &*config_map("b")),
+        ("common/notes.txt", "one\n"),
+        ("common/db/kustomization.yaml", "resources: []\n"),
+    ];
     let team = Team::new(SHARED, &notes);
     team.ok("git switch -q main; cs trust quorum dev --require approver=1
         git commit -qa --amend -m Start; git push -qf origin main; branch one");
@@ -31,6 +35,10 @@ fn one_environment_cannot_approve_the_text_of_a_file_that_another_shares() {
         sed -i s/shop/trial/ common/b.yaml; cs plan --env dev; approve bob
         git worktree add -q --detach ../base main; cs verify --request --trusted ../base";
     team.says(edit, 13, "also moves ConfigMap shop/b");
+    let edit = "git add -A; git commit -qm three --allow-empty; branch four; mv common/db/kustomization.yaml common/db/off.txt
+        sed s/shop/trial/ common/b.yaml > common/c.yaml; cs plan --env dev; approve bob
+        cs verify --request --trusted ../base";
+    team.says(edit, 13, "several environments share it");
 }
 
 #[test]
@@ -69,4 +77,15 @@ fn commits_that_cancel_out_get_the_advice_to_squash() {
     team.ok("sed -i s/one/two/ manifests/a.yaml; git commit -qam try; git revert --no-edit HEAD");
     team.says("check", 0, "Squash this pull request");
     team.says("cat ../comment", 0, "Squash this pull request");
+}
+
+#[test]
+fn a_rename_hides_no_content_from_the_plan() {
+    let twice = format!("{0}---\n{0}", config_map("b"));
+    let team = Team::new("", &[("manifests/b.txt", &twice), ("manifests/c.txt", &config_map("c"))]);
+    team.ok("mv manifests/c.txt manifests/c.yaml; cs plan; approve bob; check");
+    let edit =
+        "branch two; mv manifests/b.txt manifests/b.yaml; sed -i s/one/two/ manifests/a.yaml";
+    team.says(&format!("{edit}; cs plan; approve bob; check"), 13, "add a blank line");
+    team.ok("echo >> manifests/b.yaml; cs plan --base main; approve bob; check");
 }

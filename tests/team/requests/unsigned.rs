@@ -175,3 +175,14 @@ fn the_verdict_names_the_error_of_a_broken_build() {
     );
     assert!(verdict.contains("api.yaml"), "{verdict}");
 }
+
+#[test]
+fn a_renamed_kustomization_needs_people() {
+    let team = with_sign_from("prod staging");
+    rewrite_rules(
+        &team,
+        "mkdir manifests/db; echo 'resources: []' > manifests/db/kustomization.yaml",
+    );
+    let edit = "mv manifests/db/kustomization.yaml manifests/db/off.txt; sed -i s/one/two/ manifests/a.yaml";
+    team.says(&format!("{edit}; check"), 11, "db/kustomization.yaml is not fully known");
+}

@@ -6,23 +6,20 @@ use countersign_change::request::{
     ChangeSet, ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
 };
 use countersign_core::collect::CollectMap as _;
-use countersign_core::document::ids::{Label, ResourceId};
-use countersign_manifest::document::edited_file::{self, GROUP};
+use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_manifest::{kustomization, object};
 use countersign_plan::built::records::{Record, binding_files};
-use countersign_plan::check::directory::edited_objects;
 use countersign_plan::{Plan, rebase};
-use countersign_project::config::{Config, DirectoryTarget};
+use countersign_project::config::Config;
 use countersign_project::secrets::manifest_files;
 use serde::Serialize;
 
 use super::account::PathState;
 use super::judge::OfferedPlan;
-
-const SHARED_TEXT: &str = "several environments share it, and the edit changes more than their objects; leave it out of all but one with `exclude`";
+use super::unplanned_content;
 
 /// A changed file that a plan covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -72,7 +69,7 @@ struct Candidate<'p> {
     files: BTreeSet<String>,
     /// The first of them that differs between the pull request and the plan.
     differs: Option<String>,
-    /// Files shared with other environments in which more than its own objects change, each with the reason.
+    /// The files that it must not cover, each with the reason.
     contested: BTreeMap<String, String>,
 }
 
@@ -219,39 +216,11 @@ fn candidate<'p>(
         changed.get(path.as_str()).is_some_and(fits) && of_target(path)
     };
     let differs = files.iter().find(|file| !as_planned(file)).map(|(path, _)| path.clone());
-    let changes = document.effect.changes.iter().map(|change| &change.id);
-    let beyond_objects: BTreeSet<&str> =
-        changes.filter(|id| id.group == GROUP).map(|id| id.name.as_str()).collect();
-    let mut contested = BTreeMap::new();
-    for (path, file) in files.iter().filter(|_| !built) {
-        if owners(config, path).iter().all(|owner| owner.environment == environment) {
-            continue;
-        }
-        if beyond_objects.contains(edited_file::encode_path(&file.path).as_str()) {
-            contested.insert(path.clone(), SHARED_TEXT.to_owned());
-        } else if let Some(id) = find_foreign_object(file, declared.as_directory()?) {
-            let because = format!(
-                "the edit also moves {}, which is not of {environment}; move the objects of each environment in a pull request of their own",
-                object::display_id(&id)
-            );
-            contested.insert(path.clone(), because);
-        }
-    }
-    Some(Candidate { name, approved, files: files.into_keys().collect(), differs, contested })
-}
-
-/// An object of another target that enters or leaves a file. A plan has no change for an object that only
-/// moves, although its deployer may not read the new file.
-fn find_foreign_object(file: &FileChange, target: &DirectoryTarget) -> Option<ResourceId> {
-    let place = |named: &ResourceRef| {
-        object::with_default_namespace(named, target.namespace.as_ref())
-            .unwrap_or_else(|| object::without_ignored_namespace(named))
+    let contested = match declared.as_directory().filter(|_| !built) {
+        Some(plain) => unplanned_content::find(document, plain, config),
+        None => BTreeMap::new(),
     };
-    let objects = edited_objects(std::slice::from_ref(file), &place).unwrap_or_default();
-    objects
-        .iter()
-        .map(|object| object.resource.id())
-        .find(|id| id.group != GROUP && !target.covers(id))
+    Some(Candidate { name, approved, files: files.into_keys().collect(), differs, contested })
 }
 
 /// The one approved plan that covers this change.

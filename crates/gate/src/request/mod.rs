@@ -24,6 +24,7 @@ mod signed_sources;
 mod standing;
 mod stop;
 mod surroundings;
+mod unplanned_content;
 
 pub use account::PathState;
 pub use admit::{Admission, AdmissionInputs, admit, ensure_publishable_rules};

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{ChangeSet, ObstacleCause, SourceChange, changes_nothing};
+use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::object::display_id;
 use countersign_plan::built::records::is_list_of_downloads;
@@ -31,6 +32,10 @@ pub(crate) fn ensure_in_plain_files(files: &[FileChange]) -> Result<(), NeedsSig
         }
         for object in objects {
             let id = object.resource.id();
+            // The plan has no change for such content if its file only moves.
+            if id.group == edited_file::GROUP && (file.before.is_none() || file.after.is_none()) {
+                return Err(NeedsSignature::Unknown(file.path.clone()));
+            }
             if !seen.insert(id.clone()) {
                 return Err(NeedsSignature::Moved(display_id(&id)));
             }

@@ -8,7 +8,6 @@ use countersign_change::request::{
 };
 use countersign_manifest::document::json::walk;
 use countersign_manifest::document::operation::ResourceRef;
-use countersign_manifest::object::{with_default_namespace, without_ignored_namespace};
 use countersign_manifest::{Limits, read};
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::DirectoryTarget;
@@ -26,11 +25,7 @@ pub(super) fn find(
     changes: &ChangeSet,
     tree: &WorkTree,
 ) -> Result<Option<NeedsSignature>, WorkflowError> {
-    let place = |named: &ResourceRef| {
-        with_default_namespace(named, target.namespace.as_ref())
-            .unwrap_or_else(|| without_ignored_namespace(named))
-    };
-    let objects = edited_objects(&edits.files, &place).unwrap_or_default();
+    let objects = edited_objects(&edits.files, &|named| target.place(named)).unwrap_or_default();
     let mut added: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for object in objects.iter().filter(|object| object.before.is_null()) {
         added.entry(&object.resource.name).or_default().push(object);
@@ -48,7 +43,7 @@ pub(super) fn find(
         path.strip_prefix(&directory).is_some_and(|own| target.includes(own, false))
     });
     for old in files.iter().flat_map(|(_, text)| objects_in(text)) {
-        let id = place(&old).id();
+        let id = target.place(&old).id();
         let mut namesakes = added.get(old.name.as_str()).into_iter().flatten();
         let copy = namesakes.find(|new| is_same_object(&new.resource, &id));
         if let Some(path) = copy.and_then(|copy| copy.paths.first()) {

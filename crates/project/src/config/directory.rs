@@ -2,6 +2,8 @@
 
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::effect::Renderer;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::object::{with_default_namespace, without_ignored_namespace};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -79,6 +81,12 @@ impl DirectoryTarget {
     /// Whether every object is in scope, namespaced or not.
     pub fn covers_everything(&self) -> bool {
         self.namespaces.is_none() && self.covers_cluster_scoped()
+    }
+
+    /// The object that a manifest of this directory names, as far as the built-in kinds tell.
+    pub fn place(&self, named: &ResourceRef) -> ResourceRef {
+        with_default_namespace(named, self.namespace.as_ref())
+            .unwrap_or_else(|| without_ignored_namespace(named))
     }
 
     /// Whether a plan may change this object.

@@ -38,6 +38,9 @@ struct FileVersion<'k> {
     rest: Vec<Value>,
 }
 
+/// An object whose values may be borrowed.
+type SharedObject<'k> = EditedObject<Cow<'k, Value>>;
+
 /// The occurrences of an object: file index, reference and value.
 type Occurrences<'k> = Vec<(usize, ResourceRef, Cow<'k, Value>)>;
 
@@ -69,7 +72,35 @@ pub(super) fn edited_objects_sharing<'k>(
     files: &[FileChange],
     place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
     known: &KnownObjects<'k>,
-) -> Result<Vec<EditedObject<Cow<'k, Value>>>, String> {
+) -> Result<Vec<SharedObject<'k>>, String> {
+    let (mut found, sides) = take_objects(files, place, known)?;
+    found.extend(other_content_changes(files, sides));
+    found.sort_by_cached_key(|one| one.resource.id());
+    Ok(found)
+}
+
+/// The files whose new text has more than objects, whether or not they only move.
+///
+/// # Errors
+/// As for [`edited_objects`].
+pub fn files_with_other_content<'f>(
+    files: &'f [FileChange],
+    place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
+) -> Result<BTreeSet<&'f str>, String> {
+    let (_, sides) = take_objects(files, place, &KnownObjects::new())?;
+    let with_rest = files
+        .iter()
+        .zip(sides)
+        .filter(|(_, (_, after))| after.as_ref().is_some_and(|new| !new.rest.is_empty()));
+    Ok(with_rest.map(|(file, _)| file.path.as_str()).collect())
+}
+
+/// The changed objects, and what is left of each file.
+fn take_objects<'k>(
+    files: &[FileChange],
+    place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
+    known: &KnownObjects<'k>,
+) -> Result<(Vec<SharedObject<'k>>, Vec<Versions<'k>>), String> {
     let read = parallel::map(files, |file| {
         let (mut before, mut after) = parse_versions(file, place)?;
         for (side, version) in [&mut before, &mut after].into_iter().enumerate() {
@@ -97,9 +128,7 @@ pub(super) fn edited_objects_sharing<'k>(
     for (before, after) in objects.into_values() {
         found.extend(object_change(files, before, after, &mut sides));
     }
-    found.extend(other_content_changes(files, sides));
-    found.sort_by_cached_key(|one| one.resource.id());
-    Ok(found)
+    Ok((found, sides))
 }
 
 /// A text with its documents, or with the reasons why it is not YAML.
@@ -167,7 +196,7 @@ fn object_change<'k>(
     mut before: Occurrences<'k>,
     mut after: Occurrences<'k>,
     sides: &mut [Versions<'k>],
-) -> Option<EditedObject<Cow<'k, Value>>> {
+) -> Option<SharedObject<'k>> {
     if before.len() > 1 || after.len() > 1 {
         let of = |places: &Occurrences<'k>, file: usize| -> Vec<Cow<'k, Value>> {
             places.iter().filter(|one| one.0 == file).map(|one| one.2.clone()).collect()
@@ -203,7 +232,7 @@ fn object_change<'k>(
 fn other_content_changes<'k>(
     files: &[FileChange],
     sides: Vec<Versions<'k>>,
-) -> Vec<EditedObject<Cow<'k, Value>>> {
+) -> Vec<SharedObject<'k>> {
     let of = |is: fn(&FileChange) -> bool| -> BTreeSet<&str> {
         files.iter().filter(|file| is(file)).map(|file| file.path.as_str()).collect()
     };

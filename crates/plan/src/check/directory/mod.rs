@@ -19,7 +19,7 @@ use countersign_risk::rules::RuleSet;
 
 use crate::check::{CheckInput, DescriptionPart, FileTexts, Undo, WrittenFile};
 
-pub use edited_objects::{EditedObject, edited_objects};
+pub use edited_objects::{EditedObject, edited_objects, files_with_other_content};
 pub use json_patch::PatchBudget;
 pub use result::evaluate_action;
 pub(crate) use validate::from_difference;
