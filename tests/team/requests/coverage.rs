@@ -20,7 +20,7 @@ fn one_environment_cannot_approve_the_text_of_a_file_that_another_shares() {
     let notes = [
         ("common/b.yaml", &*config_map("b")),
         ("common/notes.txt", "one\n"),
-        ("common/db/kustomization.yaml", "resources: []\n"),
+        ("common/db/kustomization.yaml", "# Nothing.\n"),
     ];
     let team = Team::new(SHARED, &notes);
     team.ok("git switch -q main; cs trust quorum dev --require approver=1
@@ -88,4 +88,8 @@ fn a_rename_hides_no_content_from_the_plan() {
         "branch two; mv manifests/b.txt manifests/b.yaml; sed -i s/one/two/ manifests/a.yaml";
     team.says(&format!("{edit}; cs plan; approve bob; check"), 13, "add a blank line");
     team.ok("echo >> manifests/b.yaml; cs plan --base main; approve bob; check");
+
+    let team = Team::new("", &[("manifests/b.yaml", &twice)]);
+    let edit = "mv manifests/b.yaml manifests/b.txt; sed -i s/one/two/ manifests/a.yaml";
+    team.says(&format!("{edit}; cs plan; approve bob; check"), 13, "add a blank line");
 }

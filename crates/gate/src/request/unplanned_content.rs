@@ -42,8 +42,9 @@ pub(super) fn find(
         let (texts, objects): (Vec<_>, Vec<_>) = changed_ids(std::slice::from_ref(file), target)
             .partition(|id| id.group == edited_file::GROUP);
         // A kustomization that stays may list the new files of either environment.
-        let comes_or_goes = file.before.is_none() || file.after.is_none();
-        let moves_text = comes_or_goes && texts.iter().any(|id| !edited_file::is_plain(id));
+        let moves_text = comes_or_goes(file)
+            && (is_kustomization_name(split(&file.path).1)
+                || texts.iter().any(|id| !edited_file::is_plain(id)));
         if moves_text || beyond_objects.contains(&file.path) {
             found.insert(path, SHARED_TEXT.to_owned());
         } else if let Some(id) = objects.iter().find(|id| !target.covers(id)) {
@@ -57,7 +58,7 @@ pub(super) fn find(
     found
 }
 
-/// The files that become manifests or kustomizations by a rename, and have more than objects of the plan.
+/// The files that start or cease to be manifests or kustomizations by a rename, and have more than objects of the plan.
 fn retyped_with_other_content<'f>(
     files: &'f [FileChange],
     target: &DirectoryTarget,
@@ -66,14 +67,14 @@ fn retyped_with_other_content<'f>(
         let (_, name) = split(&file.path);
         (is_manifest_name(name), is_kustomization_name(name))
     };
-    let mut old_roles: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for file in files.iter().filter(|file| file.after.is_none()) {
-        old_roles.entry(&file.before).or_default().insert(role(file));
+    let mut roles: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for file in files.iter().filter(|file| comes_or_goes(file)) {
+        roles.entry((&file.before, &file.after)).or_default().insert(role(file));
     }
     let is_retyped = |file: &&FileChange| {
-        file.before.is_none()
-            && is_manifest_or_kustomization(split(&file.path).1)
-            && old_roles.get(&file.after).is_some_and(|roles| !roles.contains(&role(file)))
+        let of_other_name = roles.get(&(&file.after, &file.before));
+        is_manifest_or_kustomization(split(&file.path).1)
+            && of_other_name.is_some_and(|roles| !roles.contains(&role(file)))
     };
     let mut retyped =
         Vec::from_iter(files.iter().filter(is_retyped).map(|file| file.path.as_str()));
@@ -83,6 +84,10 @@ fn retyped_with_other_content<'f>(
         retyped.retain(|path| with_more.contains(path));
     }
     retyped
+}
+
+fn comes_or_goes(file: &FileChange) -> bool {
+    file.before.is_none() || file.after.is_none()
 }
 
 fn changed_ids(files: &[FileChange], target: &DirectoryTarget) -> impl Iterator<Item = ResourceId> {

@@ -79,7 +79,8 @@ pub(super) fn edited_objects_sharing<'k>(
     Ok(found)
 }
 
-/// The files whose new text has more than objects, whether or not they only move.
+/// The files whose new text has more than the objects of the edits, whether or not they only move. A deleted
+/// file counts if it had further manifests, such as a second definition.
 ///
 /// # Errors
 /// As for [`edited_objects`].
@@ -88,10 +89,10 @@ pub fn files_with_other_content<'f>(
     place: &(dyn Fn(&ResourceRef) -> ResourceRef + Sync),
 ) -> Result<BTreeSet<&'f str>, String> {
     let (_, sides) = take_objects(files, place, &KnownObjects::new())?;
-    let with_rest = files
-        .iter()
-        .zip(sides)
-        .filter(|(_, (_, after))| after.as_ref().is_some_and(|new| !new.rest.is_empty()));
+    let with_rest = files.iter().zip(sides).filter(|(_, (before, after))| match after {
+        Some(new) => !new.rest.is_empty(),
+        None => before.iter().flat_map(|old| &old.rest).any(|rest| rest.get("metadata").is_some()),
+    });
     Ok(with_rest.map(|(file, _)| file.path.as_str()).collect())
 }
 
