@@ -93,3 +93,42 @@ fn a_rename_hides_no_content_from_the_plan() {
     let edit = "mv manifests/b.yaml manifests/b.txt; sed -i s/one/two/ manifests/a.yaml";
     team.says(&format!("{edit}; cs plan; approve bob; check"), 13, "add a blank line");
 }
+
+#[test]
+fn what_both_environments_may_deploy_is_not_left_to_one() {
+    let config = SHARED
+        .replace("[\"shop\"]", "[\"shop\"]\nnamespace = \"shop\"")
+        .replace("[\"trial\"]", "[\"trial\"]\nnamespace = \"trial\"");
+    let team = Team::new(
+        &config,
+        &[
+            (
+                "common/b.yaml",
+                "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: b}\ndata: {k: one}\n",
+            ),
+            ("common/c.yaml", &config_map("c").replace("shop", "trial")),
+            ("common/d.off", &config_map("d")),
+            ("common/kustomization.yaml", "resources: [b.yaml, c.yaml]\n"),
+        ],
+    );
+    team.ok("git switch -q main; cs trust quorum dev --require approver=1
+        git commit -qa --amend -m Start; git push -qf origin main; branch one
+        git worktree add -q --detach ../base main");
+    let by_dev = "sed -i s/one/two/ common/c.yaml; cs plan --env dev; approve bob; cs verify --request --trusted ../base";
+    team.says(&format!("sed -i s/one/two/ common/b.yaml; {by_dev}"), 11, "no plan of prod");
+    team.ok("cs plan --base main; approve bob; check");
+
+    let listed = "branch two; mv common/d.off common/d.txt; sed -i 's/]/, d.txt]/' common/kustomization.yaml";
+    team.says(&format!("{listed}; {by_dev}"), 13, "several environments share it");
+}
+
+#[test]
+fn paths_let_both_environments_sign_a_shared_file() {
+    let paths =
+        "[environments.prod]\npaths = [\"/common/\"]\n[environments.dev]\npaths = [\"/common/\"]\n";
+    let team = Team::new(&format!("{SHARED}{paths}"), &[("common/b.yaml", &config_map("b"))]);
+    team.ok("git switch -q main; cs trust quorum dev --require approver=1
+        git commit -qa --amend -m Start; git push -qf origin main; branch one");
+    let text = team.ok("sed -i s/one/two/ common/b.yaml; cs plan; approve bob; check");
+    assert!(text.contains("env dev") && text.contains("env prod"), "{text}");
+}

@@ -1,12 +1,16 @@
 //! Finds the targets that a project file belongs to.
 
+use std::collections::BTreeSet;
+
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::{Config, TargetPath};
+use countersign_project::trusted::Trusted;
+use countersign_verify::rules::Need;
 
-use super::TargetName;
+use super::{ChangedFile, TargetName};
 
 /// A target that a file belongs to.
 #[derive(Clone, Debug)]
@@ -64,6 +68,40 @@ pub(super) fn retain_in_scope(owners: &mut Vec<Owner<'_>>, config: &Config, edit
     if owners.iter().any(|owner| in_scope(owner) == Some(true)) {
         owners.retain(|owner| in_scope(owner) != Some(false));
     }
+}
+
+/// Whether the edit of a shared file needs more of its environments than one plan of a directory speaks for:
+/// by their `paths`, or because each deploys a manifest to its default namespace.
+pub(super) fn needs_several_owners(file: &ChangedFile, prefix: &str, rules: &Trusted) -> bool {
+    let config = &rules.config;
+    let mut owners = owners(config, &file.path);
+    let directory_of =
+        |owner: &Owner<'_>| config.target(owner.environment, owner.name).ok()?.as_directory();
+    let environments = BTreeSet::from_iter(owners.iter().map(|owner| owner.environment));
+    if !config.sign_sources
+        || environments.len() < 2
+        || owners.iter().any(|owner| directory_of(owner).is_none())
+    {
+        return false;
+    }
+    let Ok(edit) = file.masked() else { return false };
+
+    let objects = edited_objects(std::slice::from_ref(&edit), &Clone::clone).unwrap_or_default();
+    for object in objects.iter().filter(|object| object.resource.group() != edited_file::GROUP) {
+        let deployers = owners.iter().filter(|owner| {
+            directory_of(owner)
+                .is_some_and(|target| target.covers(&target.place(&object.resource).id()))
+        });
+        if BTreeSet::from_iter(deployers.map(|owner| owner.environment)).len() > 1 {
+            return true;
+        }
+    }
+
+    let need = rules.for_verifier(prefix).need(&format!("{prefix}{}", file.path));
+    let Need::Quorums(mut wanted) = need else { return false };
+    wanted.retain(|environment| environments.contains(environment));
+    retain_in_scope(&mut owners, config, &edit);
+    owners.iter().all(|owner| wanted.iter().any(|environment| environment != owner.environment))
 }
 
 fn is_unreserved(path: &str) -> bool {

@@ -18,7 +18,7 @@ use countersign_plan::check::directory::{
 use countersign_project::config::{Config, DirectoryTarget};
 
 const SHARED_TEXT: &str = "several environments share it, and the edit changes more than their objects; leave it out of all but one with `exclude`";
-const RETYPED: &str = "its new name makes it another kind of file, and the plan does not show all its content; add a blank line to it, and plan again";
+const RETYPED: &str = "its new name makes it another kind of file, and the plan does not show all its content; add a blank line to the renamed file, and plan again";
 
 /// The files that a plan must not cover, by their paths in the project. Each has its reason.
 pub(super) fn find(
@@ -30,6 +30,11 @@ pub(super) fn find(
     let beyond_objects = BTreeSet::from_iter(
         effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)),
     );
+    // A kustomization can list a file of any name.
+    let has_kustomization =
+        effect.files().iter().any(|file| is_kustomization_name(split(&file.path).1));
+    let manifests = effect.files().iter().filter(|file| is_manifest_name(split(&file.path).1));
+    let manifests = BTreeSet::from_iter(manifests.map(|file| (&file.before, &file.after)));
     let mut found = BTreeMap::new();
     for path in retyped_with_other_content(effect.files(), target) {
         found.insert(effect.target.path_in_project(path), RETYPED.to_owned());
@@ -41,10 +46,12 @@ pub(super) fn find(
         }
         let (texts, objects): (Vec<_>, Vec<_>) = changed_ids(std::slice::from_ref(file), target)
             .partition(|id| id.group == edited_file::GROUP);
+        // The objects of a manifest that is switched on or off by its name are in the plan.
+        let may_be_listed = has_kustomization && !manifests.contains(&(&file.after, &file.before));
         // A kustomization that stays may list the new files of either environment.
         let moves_text = comes_or_goes(file)
             && (is_kustomization_name(split(&file.path).1)
-                || texts.iter().any(|id| !edited_file::is_plain(id)));
+                || texts.iter().any(|id| may_be_listed || !edited_file::is_plain(id)));
         if moves_text || beyond_objects.contains(&file.path) {
             found.insert(path, SHARED_TEXT.to_owned());
         } else if let Some(id) = objects.iter().find(|id| !target.covers(id)) {
