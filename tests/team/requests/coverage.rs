@@ -131,4 +131,8 @@ fn paths_let_both_environments_sign_a_shared_file() {
         git commit -qa --amend -m Start; git push -qf origin main; branch one");
     let text = team.ok("sed -i s/one/two/ common/b.yaml; cs plan; approve bob; check");
     assert!(text.contains("env dev") && text.contains("env prod"), "{text}");
+    // The scope of the directories still holds.
+    let (code, text) =
+        team.run("branch two; sed s/shop/payments/ common/b.yaml > common/c.yaml; cs plan");
+    assert!(code != 0 && text.contains("payments"), "{text}");
 }

@@ -22,7 +22,6 @@ use countersign_verify::records::PLAN_FILE;
 use super::error::RequestError;
 use super::module_change::ModuleChange;
 use super::new_entry_points::NewEntryPoint;
-use super::owner::needs_several_owners;
 use super::plain_files::{self, ChangedFile};
 use super::source_change::SourceChange;
 use super::sources::ChangedSource;
@@ -45,7 +44,7 @@ pub struct ChangeSet {
     pub differences: Vec<Difference>,
     /// Files of targets that are not built, sorted by path.
     pub files: Vec<ChangedFile>,
-    /// The paths of such files that no plan of one directory can stand for. They are among the `sources` instead.
+    /// The paths of such files whose text no plan can hold. They are among the `sources` instead.
     pub(super) signed_as_sources: BTreeSet<String>,
     /// What changes in each target that has been built.
     pub built: BTreeMap<TargetName, BuiltChange>,
@@ -135,9 +134,7 @@ impl ChangeSet {
         let changed_rules = tree.changed_rules(&differences, after, config)?;
         let mut files = plain_files::read(tree, &differences, config)?;
         let signed_as_sources = files
-            .extract_if(.., |file| {
-                file.is_signed_as_source(config) || needs_several_owners(file, tree.prefix(), rules)
-            })
+            .extract_if(.., |file| file.is_signed_as_source(config))
             .map(|file| format!("{}{}", tree.prefix(), file.path))
             .collect();
         let mut changes = Self {

@@ -78,10 +78,7 @@ pub(super) fn needs_several_owners(file: &ChangedFile, prefix: &str, rules: &Tru
     let directory_of =
         |owner: &Owner<'_>| config.target(owner.environment, owner.name).ok()?.as_directory();
     let environments = BTreeSet::from_iter(owners.iter().map(|owner| owner.environment));
-    if !config.sign_sources
-        || environments.len() < 2
-        || owners.iter().any(|owner| directory_of(owner).is_none())
-    {
+    if environments.len() < 2 || owners.iter().any(|owner| directory_of(owner).is_none()) {
         return false;
     }
     let Ok(edit) = file.masked() else { return false };

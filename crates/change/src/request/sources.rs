@@ -17,6 +17,7 @@ use countersign_verify::path_change::{PathChange, Version};
 use countersign_verify::records::PLAN_FILE;
 use countersign_verify::rules::{Need, Rules};
 
+use super::owner::needs_several_owners;
 use super::plan_records::records_of_other_projects;
 use super::source_change::{EditStyle, SourceChange};
 use super::source_secrets::Secrecy;
@@ -143,8 +144,13 @@ impl ChangeSet {
             .collect_map();
         let of_new_entry_points: BTreeSet<String> =
             self.new_entry_points.iter().flat_map(|new| &new.built.sources).cloned().collect();
+        let shared =
+            self.files.iter().filter(|file| needs_several_owners(file, &self.prefix, rules));
+        let shared =
+            BTreeSet::from_iter(shared.map(|file| format!("{}{}", self.prefix, file.path)));
         let is_read = |path: &str| {
             of_new_entry_points.contains(path)
+                || shared.contains(path)
                 || self.signed_as_sources.contains(path)
                 || readers.get(path).is_some_and(|targets| !targets.is_empty())
         };
@@ -176,7 +182,8 @@ impl ChangeSet {
             let mut folders = self.folders_of(&path, config);
             let mut environments: BTreeSet<Label> =
                 readers.iter().map(|(environment, _)| environment.clone()).collect();
-            let is_unread = readers.is_empty() && self.not_built.is_empty();
+            let is_unread =
+                readers.is_empty() && self.not_built.is_empty() && !shared.contains(&path);
             if is_unread || of_new_entry_points.contains(&path) {
                 environments = verifier.all_environments();
             }
@@ -187,8 +194,8 @@ impl ChangeSet {
                 }
                 environments.extend(by_paths);
             }
-            if self.signed_as_sources.contains(&path) {
-                // No plan of those directories has its text.
+            if self.signed_as_sources.contains(&path) || shared.contains(&path) {
+                // No plan of those directories has its text, or only one does.
                 environments.append(&mut folders);
             }
             let has_unknown_effect = unknown_inputs.reads(&path);
