@@ -60,7 +60,11 @@ impl World {
         assert_eq!(output.code, code, "{}", output.text());
         self.compare(Judge::Audit, &refused, &reasons)?;
         // Each write has been judged already. A receipt may only fall with the merge that it belongs to.
-        if refuses_an_apply && refused.is_empty() {
+        // If the audit takes a merge past the check for a part of the next one, only its receipt gives it away.
+        let has_hidden_merge = (0..self.landings.len()).any(|index| {
+            self.landings[index].green.is_none() && self.may_miss(Judge::Audit, index)
+        });
+        if refuses_an_apply && refused.is_empty() && !has_hidden_merge {
             return Err(
                 Promise::GreenIsAccepted.broken("the audit refuses an apply".to_owned(), &reasons)
             );
