@@ -55,4 +55,7 @@ spec: {policyName: refuse, validationActions: [Deny]}
 END
 }
 
+# write_after NAME MANIFEST: objects are written concurrently, so an early refusal could otherwise stop both.
+write_after() { sed -i "s|^metadata: {|&annotations: {countersign/depends-on: ConfigMap/$1}, |" "$2"; }
+
 allow_writes() { kubectl delete validatingadmissionpolicybinding refuse; }

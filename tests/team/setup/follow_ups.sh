@@ -270,7 +270,7 @@ values() { kubectl -n shop get configmap a b -o 'jsonpath={.items[*].data.value}
 a_follow_up_keeps_up_with_the_protected_branch() {
   team_with_cluster
   refuse_writes shop b
-  as carol && branch both && edit a 2 && edit b 2 && push
+  as carol && branch both && edit a 2 && edit b 2 && write_after a manifests/b.yaml && push
   sign both
   squash_of dave both
   MERGE=$(tip main)

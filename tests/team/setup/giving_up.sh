@@ -7,7 +7,7 @@
 
 a_begun_follow_up_is_given_up_with_its_ref() {
   team_with_cluster
-  as carol && branch both && edit a 2 && edit b 2 && push
+  as carol && branch both && edit a 2 && edit b 2 && write_after a manifests/b.yaml && push
   sign both
   squash_of carol both
   kubectl -n shop label configmap a seen=yes

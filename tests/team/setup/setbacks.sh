@@ -24,6 +24,7 @@ set_settings() {
       printf 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s, namespace: %s}\ndata: {value: "%s"}\n' \
         $name "$environment" "$1" >"$environment/$name.yaml"
     done
+    write_after a "$environment/b.yaml"
   done
 }
 add_queue() { echo "  $1: {Type: \"AWS::SQS::Queue\"}" >>queues.yaml; }
