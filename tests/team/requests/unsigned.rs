@@ -186,3 +186,16 @@ fn a_renamed_kustomization_needs_people() {
     let edit = "mv manifests/db/kustomization.yaml manifests/db/off.txt; sed -i s/one/two/ manifests/a.yaml";
     team.says(&format!("{edit}; check"), 11, "db/kustomization.yaml is not fully known");
 }
+
+#[test]
+fn a_deleted_binding_of_a_cloud_role_needs_people_at_any_class() {
+    const BINDING: &str = "{apiVersion: iam.aws.upbound.io/v1beta1, kind: RolePolicyAttachment, metadata: {name: sync}, spec: {forProvider: {role: sync}}}";
+    let team = with_sign_from("prod staging");
+    rewrite_rules(
+        &team,
+        &format!(
+            "sed -i s/outage/data-loss/ countersign.toml; echo '{BINDING}' > manifests/sync.yaml"
+        ),
+    );
+    team.says("rm manifests/sync.yaml; check", 11, "takes a permission away");
+}

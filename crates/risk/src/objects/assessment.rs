@@ -103,6 +103,9 @@ pub(crate) const ROLE_NARROWED_RULE: &str = "role.narrowed";
 /// The rule for a subject that a binding loses.
 pub(crate) const SUBJECT_REMOVED_RULE: &str = "binding.subject-removed";
 
+/// The rule of `risk/crossplane.risk.toml` for a deleted binding of a cloud role.
+const CLOUD_BINDING_RULE: &str = "crossplane.revokes";
+
 /// The rule for a higher limit or a more lenient probe.
 pub(crate) const RELAXED_RULE: &str = "pod.relaxed";
 
@@ -157,7 +160,7 @@ impl Assessment {
 
     /// Whether somebody may lose a permission. A low class then only says that no user was seen.
     pub fn takes_permissions(&self) -> bool {
-        let rules = [ROLE_NARROWED_RULE, SUBJECT_REMOVED_RULE];
+        let rules = [ROLE_NARROWED_RULE, SUBJECT_REMOVED_RULE, CLOUD_BINDING_RULE];
         self.reasons.iter().any(|reason| rules.contains(&reason.rule.as_str()))
     }
 
