@@ -152,7 +152,7 @@ fn render_verdict(
     let verdict = checked.briefing.verdict.as_ref().filter(|_| result.is_err());
     let demand = match verdict {
         Some(RequestVerdict::NeedsSignatures(demand)) => Some(demand),
-        Some(RequestVerdict::Rejected(_) | RequestVerdict::MustBeSplit) | None => None,
+        Some(RequestVerdict::Rejected(_) | RequestVerdict::MustBeSplit(_)) | None => None,
     };
     let is_up_to_people = verdict.is_some() && signers::is_up_to_people(checked);
     if !is_up_to_people {

@@ -156,7 +156,7 @@ fn can_approve(review: &RequestReview, person: &Label) -> bool {
     match &review.briefing.verdict {
         Some(RequestVerdict::NeedsSignatures(demand)) => demand.signers().contains(person),
         Some(RequestVerdict::Rejected(people)) => people.contains(person),
-        Some(RequestVerdict::MustBeSplit) => false,
+        Some(RequestVerdict::MustBeSplit(_)) => false,
         // After the merge, the review of an emergency may be due.
         None => review.request.merged_onto.is_some(),
     }

@@ -120,7 +120,11 @@ fn nobody_is_asked_to_sign_what_has_to_be_split() {
     let text = comment(&team);
     let verdict = "Needs two pull requests";
     assert!(text.contains(verdict) && !text.contains("To read and sign"), "{text}");
-    team.says("git clean -qfd; cs status --requests", 0, verdict);
+    team.says(
+        "git clean -qfd; cs status --requests",
+        0,
+        &format!("{verdict}, because it changes a target and also countersign.toml"),
+    );
 }
 
 #[test]

@@ -20,8 +20,8 @@ pub(crate) struct RequestFacts<'a> {
     /// The valid rejections of the whole pull request.
     pub(crate) rejections: Vec<&'a Approval>,
     pub(crate) lapsed_rejections: &'a [LapsedRejection],
-    /// Whether it changes both the configuration and a target.
-    pub(crate) must_be_split: bool,
+    /// A file of the configuration that it changes together with a target.
+    pub(crate) file_to_split_off: Option<&'a String>,
     /// What the check has noted in its ref. Anybody could have written it.
     pub(crate) notes: CheckNotes,
     pub(crate) trusted: &'a Trusted,

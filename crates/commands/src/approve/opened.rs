@@ -112,7 +112,7 @@ impl RequestPlans {
             proposed: &self.standing.proposed,
             rejections: self.rejections.values().chain(self.standing.rejections.values()).collect(),
             lapsed_rejections: &self.lapsed_rejections,
-            must_be_split: self.must_be_split,
+            file_to_split_off: self.file_to_split_off.as_ref(),
             notes: self.notes.clone(),
             trusted,
             now,

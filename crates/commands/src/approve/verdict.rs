@@ -29,8 +29,8 @@ const MAX_NAMED_FILES: usize = 3;
 pub enum RequestVerdict {
     /// These people have to withdraw their rejections.
     Rejected(BTreeSet<Label>),
-    /// It changes both the configuration and a target, so no signature would help.
-    MustBeSplit,
+    /// It changes both this file of the configuration and a target, so no signature would help.
+    MustBeSplit(String),
     /// Enough people are left to give the signatures that it lacks.
     NeedsSignatures(Demand),
 }
@@ -91,8 +91,8 @@ impl RequestVerdict {
         if !rejecters.is_empty() {
             return Some(Self::Rejected(rejecters));
         }
-        if facts.must_be_split {
-            return Some(Self::MustBeSplit);
+        if let Some(path) = facts.file_to_split_off {
+            return Some(Self::MustBeSplit(path.clone()));
         }
 
         let plans = facts.plans.iter().filter_map(|checks| waiting_plan(checks, facts));
@@ -137,8 +137,11 @@ impl fmt::Display for RequestVerdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Demand { missing, has_approvals, reason, .. } = match self {
             Self::NeedsSignatures(demand) => demand,
-            Self::MustBeSplit => {
-                return f.write_str("Needs two pull requests, because it changes both the configuration and a target.");
+            Self::MustBeSplit(path) => {
+                return write!(
+                    f,
+                    "Needs two pull requests, because it changes a target and also {path}, which can change what is checked."
+                );
             }
             Self::Rejected(people) => {
                 let people = Vec::from_iter(people.iter().map(Label::as_str)).join(" and ");

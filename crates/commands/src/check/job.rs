@@ -104,12 +104,13 @@ impl RequestJob<'_> {
         if let Err(Objection::Rejected(all)) = found.judgement.mergeable() {
             rejections.extend(all);
         }
+        let must_be_split = matches!(found.judgement.mergeable(), Err(Objection::RulesAndTargets));
         RequestFacts {
             plans: open.filter_map(ExaminedPlan::checks).collect(),
             proposed: &found.proposed_standing,
             rejections,
             lapsed_rejections: &found.lapsed_rejections,
-            must_be_split: matches!(found.judgement.mergeable(), Err(Objection::RulesAndTargets)),
+            file_to_split_off: found.changes.rules.first().filter(|_| must_be_split),
             notes: store.notes(self.tree),
             trusted: self.trusted,
             now,

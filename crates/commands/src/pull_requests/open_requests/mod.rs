@@ -55,8 +55,8 @@ pub(crate) struct RequestPlans {
     pub(crate) rejections: BTreeMap<String, Approval>,
     /// Those that no longer count.
     pub(crate) lapsed_rejections: Vec<LapsedRejection>,
-    /// Whether it is open, and changes both the configuration and a target.
-    pub(crate) must_be_split: bool,
+    /// While it is open, a file of the configuration that it changes together with a target.
+    pub(crate) file_to_split_off: Option<String>,
     /// What the check has noted in its ref. Anybody could have written it.
     pub(crate) notes: CheckNotes,
     pub(crate) files: Scratch,
@@ -188,7 +188,11 @@ impl Origin {
                     && !document.proposal.sources.is_empty()
             });
         Ok(RequestPlans {
-            must_be_split: stage == Stage::Open && !changes.rules.is_empty() && changes_target,
+            file_to_split_off: changes
+                .rules
+                .first()
+                .filter(|_| stage == Stage::Open && changes_target)
+                .cloned(),
             notes: request.beside.as_ref().map(|beside| beside.notes(tree)).unwrap_or_default(),
             plans,
             unplanned,
