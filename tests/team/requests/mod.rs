@@ -29,6 +29,7 @@ mod removal;
 mod recovery;
 mod rule_changes;
 mod second_person;
+mod shared_directories;
 pub(crate) mod signed_sources;
 mod signed_standing;
 mod standing;

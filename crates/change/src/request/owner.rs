@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
-use countersign_plan::check::directory::edited_objects;
-use countersign_project::config::{Config, TargetPath};
+use countersign_plan::check::directory::{EditedObject, edited_objects};
+use countersign_project::config::{Config, DirectoryTarget, TargetPath};
 use countersign_project::trusted::Trusted;
 use countersign_verify::rules::Need;
 
@@ -23,12 +23,22 @@ pub struct Owner<'c> {
     pub folder: &'c TargetPath,
     /// The file's path relative to that folder.
     pub path: String,
+    /// `None` for a cluster.
+    pub(super) directory: Option<&'c DirectoryTarget>,
 }
 
 impl Owner<'_> {
     /// The environment and the target's name.
     pub fn target(&self) -> TargetName {
         (self.environment.clone(), self.name.clone())
+    }
+
+    fn includes_file(&self) -> bool {
+        self.directory.is_none_or(|target| target.includes(&self.path, false))
+    }
+
+    fn rank(&self) -> (bool, usize) {
+        (self.includes_file(), self.folder.prefix().len())
     }
 }
 
@@ -37,31 +47,45 @@ impl Owner<'_> {
 /// tool may still read it. There are several owners only if targets share a folder: for different
 /// namespaces, or as a folder and a cluster.
 pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
-    let mut found: Vec<((bool, usize), Owner<'c>)> = Vec::new();
+    let mut found = enclosing_targets(config, path);
+    let first = found.iter().map(Owner::rank).max();
+    found.retain(|owner| Some(owner.rank()) == first);
+    found
+}
+
+/// The targets whose deployers may read a file: its owners, and each outer directory that includes it.
+/// An outer cluster is none of them, because it gets only the files that it owns.
+pub fn deployers<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
+    let mut found = enclosing_targets(config, path);
+    let first = found.iter().map(Owner::rank).max();
+    found.retain(|one| {
+        Some(one.rank()) == first || (one.directory.is_some() && one.includes_file())
+    });
+    found
+}
+
+fn enclosing_targets<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
+    let mut found = Vec::new();
     for (environment, name, target) in config.all_targets() {
         let Some(folder) = target.folder() else { continue };
         let directory = target.as_directory();
         let Some(inner) = strip_prefix_ignore_case(&folder.prefix(), path) else { continue };
         if directory.map_or_else(|| is_unreserved(path), |target| target.owns(&inner)) {
-            let holds = directory.is_none_or(|target| target.includes(&inner, false));
-            let rank = (holds, folder.prefix().len());
-            found.push((rank, Owner { environment, name, folder, path: inner }));
+            found.push(Owner { environment, name, folder, path: inner, directory });
         }
     }
-    let first = found.iter().map(|(rank, _)| *rank).max();
-    found.retain(|(rank, _)| Some(*rank) == first);
-    found.into_iter().map(|(_, owner)| owner).collect()
+    found
 }
 
 /// Of folders that share a file, keeps those whose scope has every object of the edit. If there is
 /// none, all stay, and planning names the object.
-pub(super) fn retain_in_scope(owners: &mut Vec<Owner<'_>>, config: &Config, edit: &FileChange) {
+pub(super) fn retain_in_scope(owners: &mut Vec<Owner<'_>>, edit: &FileChange) {
     if owners.len() < 2 {
         return;
     }
     let objects = edited_objects(std::slice::from_ref(edit), &Clone::clone).unwrap_or_default();
     let in_scope = |owner: &Owner<'_>| {
-        let target = config.target(owner.environment, owner.name).ok()?.as_directory()?;
+        let target = owner.directory?;
         let mut ids = objects.iter().map(|one| one.resource.id());
         Some(ids.all(|id| edited_file::is_plain(&id) || target.covers(&id)))
     };
@@ -70,35 +94,51 @@ pub(super) fn retain_in_scope(owners: &mut Vec<Owner<'_>>, config: &Config, edit
     }
 }
 
-/// Whether the edit of a shared file needs more of its environments than one plan of a directory speaks for:
-/// by their `paths`, or because each deploys a manifest to its default namespace.
-pub(super) fn needs_several_owners(file: &ChangedFile, prefix: &str, rules: &Trusted) -> bool {
-    let config = &rules.config;
-    let mut owners = owners(config, &file.path);
-    let directory_of =
-        |owner: &Owner<'_>| config.target(owner.environment, owner.name).ok()?.as_directory();
-    let environments = BTreeSet::from_iter(owners.iter().map(|owner| owner.environment));
-    if environments.len() < 2 || owners.iter().any(|owner| directory_of(owner).is_none()) {
-        return false;
+/// The directories that share a file, if its edit needs more of their environments than one plan speaks for:
+/// by their `paths`, or because each deploys a manifest of it. Otherwise none.
+pub(super) fn cosigning_directories(
+    file: &ChangedFile,
+    prefix: &str,
+    rules: &Trusted,
+) -> BTreeSet<TargetName> {
+    let deployers = deployers(&rules.config, &file.path);
+    let environments = BTreeSet::from_iter(deployers.iter().map(|one| one.environment));
+    if environments.len() < 2 {
+        return BTreeSet::new();
     }
-    let Ok(edit) = file.masked() else { return false };
+    let Ok(edit) = file.masked() else { return BTreeSet::new() };
 
+    let mut concerned = BTreeSet::new();
+    if let Need::Quorums(by_paths) =
+        rules.for_verifier(prefix).need(&format!("{prefix}{}", file.path))
+    {
+        concerned.extend(environments.into_iter().filter(|name| by_paths.contains(name)));
+    }
     let objects = edited_objects(std::slice::from_ref(&edit), &Clone::clone).unwrap_or_default();
-    for object in objects.iter().filter(|object| object.resource.group() != edited_file::GROUP) {
-        let deployers = owners.iter().filter(|owner| {
-            directory_of(owner)
-                .is_some_and(|target| target.covers(&target.place(&object.resource).id()))
-        });
-        if BTreeSet::from_iter(deployers.map(|owner| owner.environment)).len() > 1 {
-            return true;
-        }
+    // The plan of a cluster knows nothing of a directory's scope, so it cannot vouch for any content.
+    let has_cluster = deployers.iter().any(|one| one.directory.is_none());
+    for EditedObject { resource, .. } in &objects {
+        let is_object = resource.group() != edited_file::GROUP;
+        let deploys =
+            |target: &DirectoryTarget| is_object && target.covers(&target.place(resource).id());
+        let reached =
+            deployers.iter().filter(|one| has_cluster || one.directory.is_some_and(deploys));
+        concerned.extend(reached.map(|one| one.environment));
     }
 
-    let need = rules.for_verifier(prefix).need(&format!("{prefix}{}", file.path));
-    let Need::Quorums(mut wanted) = need else { return false };
-    wanted.retain(|environment| environments.contains(environment));
-    retain_in_scope(&mut owners, config, &edit);
-    owners.iter().all(|owner| wanted.iter().any(|environment| environment != owner.environment))
+    let mut planners = owners(&rules.config, &file.path);
+    let has_one_owner = planners.len() == 1;
+    retain_in_scope(&mut planners, &edit);
+    let speaks_for_all =
+        |owner: &Owner<'_>| concerned.iter().all(|name| *name == owner.environment);
+    if planners.iter().any(speaks_for_all) {
+        return BTreeSet::new();
+    }
+    // The plan of an only owner has the whole text.
+    let has_text = |name| has_one_owner && planners.iter().any(|owner| owner.environment == name);
+    let others =
+        deployers.iter().filter(|one| one.directory.is_some() && !has_text(one.environment));
+    others.map(Owner::target).collect()
 }
 
 fn is_unreserved(path: &str) -> bool {

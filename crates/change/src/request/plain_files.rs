@@ -14,7 +14,7 @@ use serde::de::IgnoredAny;
 use super::WorkTree;
 use super::error::RequestError;
 use super::is_plan_record;
-use super::owner::{Owner, owners};
+use super::owner::owners;
 use super::rules::is_only_rule;
 use super::source_secrets::is_secret_as_a_whole;
 
@@ -52,14 +52,9 @@ impl ChangedFile {
 
     /// Whether people sign it by its digests, because no plan can hold its text.
     pub(super) fn is_signed_as_source(&self, config: &Config) -> bool {
-        let is_directory = |owner: &Owner<'_>| {
-            config
-                .target(owner.environment, owner.name)
-                .is_ok_and(|target| target.as_directory().is_some())
-        };
         config.signs_changes()
             && (self.is_ciphertext() || self.is_prose_with_secret())
-            && owners(config, &self.path).iter().all(is_directory)
+            && owners(config, &self.path).iter().all(|owner| owner.directory.is_some())
     }
 
     /// No other binary file is signed by its digests: `kubectl` reads UTF-16, which would take objects

@@ -17,7 +17,7 @@ use countersign_verify::path_change::{PathChange, Version};
 use countersign_verify::records::PLAN_FILE;
 use countersign_verify::rules::{Need, Rules};
 
-use super::owner::needs_several_owners;
+use super::owner::cosigning_directories;
 use super::plan_records::records_of_other_projects;
 use super::source_change::{EditStyle, SourceChange};
 use super::source_secrets::Secrecy;
@@ -45,6 +45,8 @@ pub struct ChangedSource {
     pub environments: BTreeSet<Label>,
     /// The environments of the plain folders that have it. Their plans hold its whole text.
     pub folders: BTreeSet<Label>,
+    /// The plain directories that may deploy it, although the plan of another target may hold its text.
+    pub(super) shared_by: BTreeSet<TargetName>,
     /// Whether it is an input of something that cannot be built.
     pub(super) has_unknown_effect: bool,
 }
@@ -100,7 +102,10 @@ impl ChangeSet {
                 && target.render_command().is_none()
                 && !target.is_release();
             let is_same = self.built.get(&name).is_some_and(|built| built.files.is_empty());
-            has_objects && !self.is_unbuilt(&name) && (is_same || !source.readers.contains(&name))
+            has_objects
+                && !self.is_unbuilt(&name)
+                && !source.shared_by.contains(&name)
+                && (is_same || !source.readers.contains(&name))
         };
         let targets = config.environments.get(environment).map(|known| &known.targets);
         !source.has_unknown_effect
@@ -144,13 +149,16 @@ impl ChangeSet {
             .collect_map();
         let of_new_entry_points: BTreeSet<String> =
             self.new_entry_points.iter().flat_map(|new| &new.built.sources).cloned().collect();
-        let shared =
-            self.files.iter().filter(|file| needs_several_owners(file, &self.prefix, rules));
-        let shared =
-            BTreeSet::from_iter(shared.map(|file| format!("{}{}", self.prefix, file.path)));
+        let mut shared = BTreeMap::new();
+        for file in &self.files {
+            let directories = cosigning_directories(file, &self.prefix, rules);
+            if !directories.is_empty() {
+                shared.insert(format!("{}{}", self.prefix, file.path), directories);
+            }
+        }
         let is_read = |path: &str| {
             of_new_entry_points.contains(path)
-                || shared.contains(path)
+                || shared.contains_key(path)
                 || self.signed_as_sources.contains(path)
                 || readers.get(path).is_some_and(|targets| !targets.is_empty())
         };
@@ -182,8 +190,8 @@ impl ChangeSet {
             let mut folders = self.folders_of(&path, config);
             let mut environments: BTreeSet<Label> =
                 readers.iter().map(|(environment, _)| environment.clone()).collect();
-            let is_unread =
-                readers.is_empty() && self.not_built.is_empty() && !shared.contains(&path);
+            let shared_by = shared.remove(&path).unwrap_or_default();
+            let is_unread = readers.is_empty() && self.not_built.is_empty() && shared_by.is_empty();
             if is_unread || of_new_entry_points.contains(&path) {
                 environments = verifier.all_environments();
             }
@@ -194,13 +202,23 @@ impl ChangeSet {
                 }
                 environments.extend(by_paths);
             }
-            if self.signed_as_sources.contains(&path) || shared.contains(&path) {
-                // No plan of those directories has its text, or only one does.
+            if self.signed_as_sources.contains(&path) {
+                // No plan of those directories has its text.
                 environments.append(&mut folders);
             }
+            for (environment, _) in &shared_by {
+                folders.remove(environment);
+                environments.insert(environment.clone());
+            }
             let has_unknown_effect = unknown_inputs.reads(&path);
-            let source =
-                ChangedSource { change, readers, environments, folders, has_unknown_effect };
+            let source = ChangedSource {
+                change,
+                readers,
+                environments,
+                folders,
+                shared_by,
+                has_unknown_effect,
+            };
             self.sources.insert(path, source);
         }
         Ok(())

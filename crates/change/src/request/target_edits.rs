@@ -113,7 +113,7 @@ impl ChangeSet {
         for ((file, mut owners), edit) in files.into_iter().zip(masked) {
             self.ensure_plannable(file)?;
             let edit = edit?;
-            retain_in_scope(&mut owners, config, &edit);
+            retain_in_scope(&mut owners, &edit);
             let Some(owner) = owners.into_iter().find(|owner| wanted(&owner.target())) else {
                 continue;
             };

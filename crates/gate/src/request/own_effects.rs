@@ -14,6 +14,7 @@ use countersign_project::workflow_error::WorkflowError;
 
 use super::check::CheckInputs;
 use super::surroundings::Surroundings;
+use super::unplanned_content::comes_or_goes;
 use crate::unsigned::NeedsSignature;
 
 /// How many files of one target are tried, with up to two builds each.
@@ -33,7 +34,7 @@ pub(crate) fn ensure_in_plain_files(files: &[FileChange]) -> Result<(), NeedsSig
         for object in objects {
             let id = object.resource.id();
             // The plan has no change for such content if its file only moves.
-            if id.group == edited_file::GROUP && (file.before.is_none() || file.after.is_none()) {
+            if id.group == edited_file::GROUP && comes_or_goes(file) {
                 return Err(NeedsSignature::Unknown(file.path.clone()));
             }
             if !seen.insert(id.clone()) {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::owners;
+use countersign_change::request::deployers;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
@@ -41,7 +41,7 @@ pub(super) fn find(
     }
     for file in effect.files() {
         let path = effect.target.path_in_project(&file.path);
-        if owners(config, &path).iter().all(|owner| owner.environment == environment) {
+        if deployers(config, &path).iter().all(|target| target.environment == environment) {
             continue;
         }
         let (texts, objects): (Vec<_>, Vec<_>) = changed_ids(std::slice::from_ref(file), target)
@@ -93,7 +93,7 @@ fn retyped_with_other_content<'f>(
     retyped
 }
 
-fn comes_or_goes(file: &FileChange) -> bool {
+pub(super) fn comes_or_goes(file: &FileChange) -> bool {
     file.before.is_none() || file.after.is_none()
 }
 

@@ -1,0 +1,135 @@
+//! No environment decides alone about a file that another one deploys too.
+
+use super::signed_sources::rewrite_rules;
+use super::team::{Team, config_map};
+
+const SHARED: &str = r#"
+[environments.prod.targets.common]
+kind = "directory"
+path = "common"
+namespaces = ["shop"]
+[environments.dev.targets.common]
+kind = "directory"
+path = "common"
+namespaces = ["trial"]
+"#;
+
+const WITHOUT_NAMESPACE: &str =
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: b}\ndata: {k: one}\n";
+
+fn with_default_namespaces() -> String {
+    SHARED
+        .replace("[\"shop\"]", "[\"shop\"]\nnamespace = \"shop\"")
+        .replace("[\"trial\"]", "[\"trial\"]\nnamespace = \"trial\"")
+}
+
+/// The directory of dev lies inside that of prod.
+fn nested() -> String {
+    with_default_namespaces()
+        .replace("common\"\nnamespaces = [\"trial", "common/dev\"\nnamespaces = [\"trial")
+}
+
+/// `../base` is a checkout of main.
+fn with_dev(targets: &str, files: &[(&str, &str)]) -> Team {
+    let team = Team::new(targets, files);
+    rewrite_rules(&team, "cs trust quorum dev --require approver=1");
+    team.ok("git worktree add -q --detach ../base main");
+    team
+}
+
+#[test]
+fn one_environment_cannot_approve_the_text_of_a_file_that_another_shares() {
+    let notes = [
+        ("common/b.yaml", &*config_map("b")),
+        ("common/notes.txt", "one\n"),
+        ("common/db/kustomization.yaml", "# Nothing.\n"),
+    ];
+    let team = with_dev(SHARED, &notes);
+    // An object belongs to the environment that has its namespace.
+    team.says("sed -i s/one/two/ common/b.yaml; cs plan; approve bob; check", 0, "env prod");
+    let edit = "branch two; echo two > common/notes.txt; cs plan --env prod; approve bob; check";
+    team.says(edit, 13, "several environments share it");
+    // Nor can it move an object of the other, which its plan does not show.
+    let edit = "branch three; mkdir common/old
+        { cat common/b.yaml; echo ---; sed 's/shop/trial/; s/name: b/name: c/' common/b.yaml; } > common/old/b.yaml
+        sed -i s/shop/trial/ common/b.yaml; cs plan --env dev; approve bob
+        cs verify --request --trusted ../base";
+    team.says(edit, 13, "also moves ConfigMap shop/b");
+    let edit = "git add -A; git commit -qm three --allow-empty; branch four; mv common/db/kustomization.yaml common/db/off.txt
+        sed s/shop/trial/ common/b.yaml > common/c.yaml; cs plan --env dev; approve bob
+        cs verify --request --trusted ../base";
+    team.says(edit, 13, "several environments share it");
+}
+
+#[test]
+fn what_both_environments_may_deploy_is_not_left_to_one() {
+    let config = with_default_namespaces();
+    let team = with_dev(
+        &config,
+        &[
+            ("common/b.yaml", WITHOUT_NAMESPACE),
+            ("common/c.yaml", &config_map("c").replace("shop", "trial")),
+            ("common/d.off", &config_map("d")),
+            ("common/kustomization.yaml", "resources: [b.yaml, c.yaml]\n"),
+        ],
+    );
+    let by_dev = "sed -i s/one/two/ common/c.yaml; cs plan --env dev; approve bob; cs verify --request --trusted ../base";
+    team.says(&format!("sed -i s/one/two/ common/b.yaml; {by_dev}"), 11, "no plan of prod");
+    team.ok("cs plan --base main; approve bob; check");
+
+    let listed = "branch two; mv common/d.off common/d.txt; sed -i 's/]/, d.txt]/' common/kustomization.yaml";
+    team.says(&format!("{listed}; {by_dev}"), 13, "several environments share it");
+}
+
+#[test]
+fn paths_let_both_environments_sign_a_shared_file() {
+    let paths =
+        "[environments.prod]\npaths = [\"/common/\"]\n[environments.dev]\npaths = [\"/common/\"]\n";
+    let team = with_dev(&format!("{SHARED}{paths}"), &[("common/b.yaml", &config_map("b"))]);
+    let text = team.ok("sed -i s/one/two/ common/b.yaml; cs plan; approve bob; check");
+    assert!(text.contains("env dev") && text.contains("env prod"), "{text}");
+    // The scope of the directories still holds.
+    let (code, text) =
+        team.run("branch two; sed s/shop/payments/ common/b.yaml > common/c.yaml; cs plan");
+    assert!(code != 0 && text.contains("payments"), "{text}");
+}
+
+#[test]
+fn an_outer_directory_has_a_say_in_what_it_includes() {
+    let files = [("common/dev/b.yaml", WITHOUT_NAMESPACE)];
+    let by_dev = "sed -i s/one/two/ common/dev/b.yaml; cs plan --env dev; approve bob; cs verify --request --trusted ../base";
+    let team = with_dev(&nested(), &files);
+    team.says(by_dev, 11, "no plan of prod");
+    team.ok("cs plan --base main; approve bob; check; land");
+
+    let excluded = nested().replace("\"common\"", "\"common\"\nexclude = [\"/dev/\"]");
+    with_dev(&excluded, &files).ok(by_dev);
+}
+
+#[test]
+fn an_inner_directory_passes_only_its_own_objects_unsigned() {
+    let config =
+        nested() + "[environments.dev]\nsign-from = \"outage\"\n[requests]\nrecords = \"ref\"\n";
+    let own = config_map("c").replace("shop", "trial");
+    let team =
+        with_dev(&config, &[("common/dev/b.yaml", WITHOUT_NAMESPACE), ("common/dev/c.yaml", &own)]);
+    team.ok("sed -i s/one/two/ common/dev/c.yaml; check");
+    team.says(
+        "branch two; sed -i s/one/two/ common/dev/b.yaml; check",
+        11,
+        "prod has no `sign-from`",
+    );
+}
+
+#[test]
+fn policies_see_a_shared_manifest_in_the_namespace_of_each_environment() {
+    for namespace in ["shop", "trial"] {
+        let policy = format!(
+            "package team.frozen\n\ndeny contains {{\"msg\": \"it is frozen\"}} if input.effect.changes[_].resource.namespace == \"{namespace}\"\n"
+        );
+        let files = [("common/b.yaml", WITHOUT_NAMESPACE), ("policies/frozen.rego", &policy)];
+        let team = with_dev(&with_default_namespaces(), &files);
+        let (code, text) = team.run("sed -i s/one/two/ common/b.yaml; check");
+        assert!(code != 0 && text.contains("policies deny the plan: team.frozen"), "{text}");
+    }
+}
