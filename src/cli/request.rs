@@ -28,7 +28,8 @@ const CANCELLED_EDITS: &str = "Squash this pull request, or give it a merge comm
 /// What passes only with a condition, or because the project's settings are looser than those that `init` writes.
 pub(super) fn notices(checked: &RequestCheck) -> impl Iterator<Item = &'static str> {
     let rules = checked.unguarded_rules.then_some(UNGUARDED_RULES);
-    let is_unsigned = checked.plans.iter().any(|plan| plan.is_unsigned());
+    let is_unsigned = checked.judgement.mergeable().is_ok()
+        && checked.plans.iter().any(|plan| plan.is_unsigned());
     rules
         .into_iter()
         .chain(checked.unsigned_sources.then_some(UNSIGNED_SOURCES))

@@ -173,7 +173,11 @@ fn render_verdict(
         text.push_str(&format!("**{}**{}\n\n", sentence(&verdict), call.unwrap_or_default()));
     }
     text.push_str(&decision_list(&checked.briefing.decisions, masker));
-    let exemptions = list(&checked.found.not_standing.reasons, masker);
+    let exemptions = if result.is_ok() {
+        String::new()
+    } else {
+        list(&checked.found.not_standing.reasons, masker)
+    };
     if exemptions.is_empty() || !demand.is_some_and(Demand::names_change) {
         text.push_str(&exemptions);
     } else {
@@ -251,7 +255,10 @@ fn ways_on(checked: &PullRequestCheck, refusal: &WorkflowError, is_waiting: bool
             errors.iter().map(|error| format!("plans/{}: {}", plan.name(), error.message())),
         );
     }
-    if !is_waiting {
+    // A module without a plan has its own way on, which these hints would compete with.
+    let awaits_modules =
+        lines.is_empty() && !checked.found.judgement.coverage().unplanned.is_empty();
+    if !is_waiting && !awaits_modules {
         // The settings that would lift a denial are folded away with its plan.
         let verdicts = checked.found.plans.iter().filter_map(|plan| plan.checks()?.verdict());
         let settings = Vec::from_iter(

@@ -18,6 +18,8 @@ pub(super) fn list_all(
     let (mut found, user) = open_requests::list(&mut session.workflow())?;
     found.retain(|one| state.is_none_or(|wanted| wanted == one.state));
     if session.json() {
+        // Each element is a document.
+        found.retain(|one| one.digest().is_some());
         let documents: Vec<Value> = found.iter().map(|one| to_json(one, user.as_ref())).collect();
         session.print_json(&documents);
     } else if found.is_empty() {
@@ -47,7 +49,9 @@ pub(super) fn waiting_for_user(session: &mut Session<'_, '_>) -> Option<String> 
     });
     let lines = lines(&found, session);
     let user = user.as_ref().map_or("approvals", Label::as_str);
-    (!found.is_empty()).then(|| format!("Open pull requests that wait for {user}:\n{lines}"))
+    let subject =
+        if found.iter().any(|one| one.is_merged) { "Pull requests" } else { "Open pull requests" };
+    (!found.is_empty()).then(|| format!("{subject} that wait for {user}:\n{lines}"))
 }
 
 /// One line for all that a pull request has in one state.

@@ -265,3 +265,15 @@ fn the_signature_of_a_rule_is_pushed_to_a_branch_with_a_name() {
         "Pushed to branch one:",
     );
 }
+
+#[test]
+fn a_rejected_routine_change_is_listed_and_not_called_enough() {
+    let team = with_sign_from("prod staging");
+    team.ok("sed -i s/w1/w2/ overlay/kustomization.yaml; check");
+    team.ok("cs reject --pr one --key ../bob --reason 'not today'");
+    let verdict = "Not to be merged, because bob rejected it.";
+    team.says("cs status --requests", 0, verdict);
+    team.run("check");
+    let text = comment(&team);
+    assert!(text.contains(verdict) && !text.contains("is enough"), "{text}");
+}

@@ -151,6 +151,9 @@ a_plan_that_waits_is_listed_with_what_it_waits_for() {
   as bob && branch main && countersign status --requests
   exits 0 countersign status
   says "it waits for network/main"
+  exits 0 follow_up
+  exits 0 approve bob both 1
+  says "bob has approved only some of the plans"
 }
 
 a_follow_up_counts_only_if_it_is_what_the_applier_has_left() {

@@ -27,7 +27,7 @@ pub struct ListedDecision {
     /// Whether it counts, and why not.
     pub state: DecisionState,
     signed_at: Option<Instant>,
-    /// Whether it is an approval that has ended for some plans, and still counts for others.
+    /// Whether it is an approval that counts for some plans, and has ended or is missing for others.
     is_partial: bool,
 }
 
@@ -127,6 +127,9 @@ impl ListedDecision {
             Decision::Reject => ("Rejected", format!("The rejection by {person}")),
         };
         match &self.state {
+            DecisionState::Counts if self.is_partial => {
+                format!("{person} has approved only some of the plans")
+            }
             DecisionState::Counts => format!("{done} by {person}"),
             DecisionState::Emergency => format!("{done} by {person} alone, in an emergency"),
             DecisionState::Withdrawn => format!("{subject} is withdrawn"),
@@ -215,9 +218,17 @@ pub(super) fn list(
             all.iter().find(|other| is_same_entry(other, approval) && other.state.has_ended());
         if let Some(ended) = ended {
             *approval = ListedDecision { is_partial: true, ..ended.clone() };
+        } else {
+            approval.is_partial =
+                approval.person.as_ref().is_some_and(|person| is_awaited(person, facts));
         }
     }
     entries
+}
+
+fn is_awaited(person: &Label, facts: &RequestFacts<'_>) -> bool {
+    let quorums = facts.plans.iter().filter_map(|checks| checks.quorum());
+    quorums.flat_map(|quorum| &quorum.missing).any(|role| role.could.contains(person))
 }
 
 fn list_for_plan(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Vec<ListedDecision> {

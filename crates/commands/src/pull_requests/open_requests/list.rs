@@ -45,6 +45,8 @@ pub enum RequestSubject {
     Plan(Box<OfflineChecks>),
     /// The terms of a standing approval.
     Standing(Box<ProposedStanding>),
+    /// Nothing. It is listed because somebody has rejected it.
+    Nothing,
 }
 
 impl RequestStatus {
@@ -66,10 +68,11 @@ impl RequestStatus {
     }
 
     /// The digest that a signature names.
-    pub fn digest(&self) -> Digest {
+    pub fn digest(&self) -> Option<Digest> {
         match &self.subject {
-            RequestSubject::Plan(examined) => examined.plan().digest(),
-            RequestSubject::Standing(proposed) => proposed.standing.signed.digest,
+            RequestSubject::Plan(examined) => Some(examined.plan().digest()),
+            RequestSubject::Standing(proposed) => Some(proposed.standing.signed.digest),
+            RequestSubject::Nothing => None,
         }
     }
 
@@ -78,6 +81,7 @@ impl RequestStatus {
         match &self.subject {
             RequestSubject::Plan(examined) => examined.quorum(),
             RequestSubject::Standing(proposed) => proposed.quorum.as_ref(),
+            RequestSubject::Nothing => None,
         }
     }
 
@@ -99,6 +103,7 @@ pub fn describe(parts: &[RequestStatus], masker: &Masker) -> Option<String> {
     for part in parts {
         match &part.subject {
             RequestSubject::Plan(examined) => plans.push(&**examined),
+            RequestSubject::Nothing => {}
             RequestSubject::Standing(proposed) => {
                 let Terms { name, environment, class, expires_at, requested_by, .. } =
                     &proposed.standing.terms;
@@ -199,6 +204,9 @@ fn examine(
     for proposed in read.standing.into_status(trusted, session.now()) {
         let folder = format!("{FOLDER}/{}", proposed.standing.terms.name);
         found.push(status(folder, proposed.state, RequestSubject::Standing(proposed.into())));
+    }
+    if found.is_empty() && is_rejected && request.merged_onto.is_none() {
+        found.push(status(String::new(), PlanState::Refused, RequestSubject::Nothing));
     }
     Ok(found)
 }
