@@ -159,7 +159,7 @@ fn report_outcome(
     if args.is_job_of_merge() {
         return Err(fault
             .hint("fix the cause, then run this job again: it goes on where it stopped")
-            .hint("or merge an approved correction, which supersedes this plan"));
+            .hint("if the plan is at fault, merge an approved correction, which supersedes it"));
     }
     if receipt.outcome == Outcome::FailedClean {
         return Err(fault.hint(format!(

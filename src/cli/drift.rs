@@ -31,19 +31,23 @@ pub(super) fn run(
             if page.is_markdown { MAX_MARKDOWN_BYTES / targets.len().max(1) } else { usize::MAX };
         let sections: Vec<String> = targets.iter().map(|one| page.section(one, budget)).collect();
         session.print(&sections.join("\n"));
-        if !args.plan && targets.iter().any(|one| !one.items.is_empty()) {
-            session.note("To restore what was applied, run `countersign drift --plan`. To keep a change, plan and apply it.");
-            session.note("If it was pushed past the check: on a new branch, run `countersign plan --base COMMIT` with the commit before that push, and merge the plan with its approvals.");
-        }
     }
     // The targets were compared with what was last applied, and the branch may be ahead of that.
-    match outstanding::fetch_and_list(&mut session.workflow()) {
-        Ok(plans) => plans.iter().for_each(|plan| session.warn(&plan.to_string())),
-        Err(error) => session.warn(&format!(
-            "Whether every merge is applied is not known: {}",
-            Untrusted::value(error.message())
-        )),
+    let unapplied = outstanding::fetch_and_list(&mut session.workflow()).unwrap_or_else(|error| {
+        let cause = Untrusted::value(error.message());
+        session.warn(&format!("Whether every merge is applied is not known: {cause}"));
+        Vec::new()
+    });
+    // A target with such a merge has its next step in that list.
+    let needs_advice = |report: &TargetReport| {
+        let name = format!("{}/{}", report.environment, report.target);
+        !report.items.is_empty() && unapplied.iter().all(|plan| plan.target != name)
+    };
+    if !session.json() && !args.plan && targets.iter().any(needs_advice) {
+        session.note("To restore what was applied, run `countersign drift --plan`. To keep a change, plan and apply it.");
+        session.note("If it was pushed past the check: on a new branch, run `countersign plan --base COMMIT` with the commit before that push, and merge the plan with its approvals.");
     }
+    unapplied.iter().for_each(|plan| session.warn(&plan.to_string()));
     Ok(match state {
         _ if targets.iter().any(|one| one.plan_error.is_some()) => Code::Error,
         DriftState::None => Code::Ok,

@@ -18,6 +18,9 @@ use countersign_review::sanitize::sanitize_prose;
 use countersign_terminal::session::Session;
 use serde_json::{Value, json};
 
+/// With records in refs, a checkout has no plans however many there were.
+const NOTHING_LEFT: &str = "No merged plan is left to apply. `countersign status --requests` lists the open pull requests with plans, and `countersign log` the applies.\n";
+
 /// Show what each change does, and whom it waits for
 ///
 /// Without arguments, it has one line for each change. It also lists the open pull requests that wait
@@ -89,6 +92,9 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
     texts.extend(endings);
     match (texts.is_empty(), args.state) {
         (true, Some(state)) => session.print(&format!("No plan is {}.\n", state.label())),
+        (true, None) if session.trusted(false)?.config.keeps_records_in_refs() => {
+            session.print(NOTHING_LEFT)
+        }
         (true, None) => session.print(countersign_commands::NO_PLAN),
         (false, _) => session.print(&texts.join("\n")),
     }

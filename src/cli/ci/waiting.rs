@@ -99,10 +99,17 @@ impl Job<'_> {
         let pushed = self.pushed_merge()?;
         if let Some(pushed) = &pushed
             && !self.has_pipeline(&pushed.base)?
-            && session.environment("COUNTERSIGN_APPLIER_KEY").is_none()
         {
-            session.print_line("This push brings the pipeline, which has no keys yet.");
-            return Ok(Code::Ok);
+            if session.environment("COUNTERSIGN_APPLIER_KEY").is_none() {
+                session.print_line("This push brings the pipeline, which has no keys yet.");
+                return Ok(Code::Ok);
+            }
+            let config = [format!("{}countersign.toml", self.tree.prefix())];
+            if self.tree.repository().commits_changing(&pushed.base, &config)?.is_empty() {
+                session
+                    .print_line("This push brings the project. Applies begin with the next merge.");
+                return Ok(Code::Ok);
+            }
         }
         let mut failures = Vec::new();
         let end = pushed.as_ref().map_or(&self.tip, |pushed| &pushed.base);

@@ -61,8 +61,8 @@ fn an_approved_correction_supersedes_it() {
     assert!(!status.contains("Next"), "{status}");
     team.says(
         "git reset -q --hard; git switch -q --detach failed; cs ci merged --base HEAD^",
-        12,
-        "there is nothing to resume",
+        0,
+        "plans/first is superseded",
     );
 }
 

@@ -111,6 +111,11 @@ scripts! {
         an_old_git_is_named_as_the_cause,
         the_doctor_names_each_fix,
     ]
+    rollouts: [
+        a_slow_rollout_holds_the_next_target_until_it_is_ready_as_signed,
+        a_correction_of_a_rollout_lets_nothing_after_it_go_on,
+        a_module_that_is_merged_without_a_plan_is_listed_until_it_has_one,
+    ]
     follow_ups: [
         a_stale_module_gets_a_follow_up_that_people_sign,
         a_plan_that_waits_is_listed_with_what_it_waits_for,

@@ -25,7 +25,7 @@ fn list(web: &Web) -> Answer {
         if !page.body.contains("Looking for pull requests") {
             return page;
         }
-        assert!(!page.body.contains("No plan yet"), "{}", page.body);
+        assert!(!page.body.contains("No open plan"), "{}", page.body);
         assert!(began.elapsed().as_secs() < 60, "nothing was heard");
         std::thread::sleep(Duration::from_millis(50));
     }
@@ -101,7 +101,7 @@ fn only_what_the_page_has_shown_is_signed() {
 #[test]
 fn the_list_has_what_is_merged_and_not_applied_and_says_what_it_cannot_know() {
     let team = Team::new("", &[]);
-    list(&serve(&team).entered()).has(200, &["No plan yet"]);
+    list(&serve(&team).entered()).has(200, &["No open plan"]);
     team.ok("branch two; sed -i s/one/two/ manifests/a.yaml; cs plan; approve bob; merge");
     list(&serve(&team).entered()).has(200, &["Merged, and not applied", "plans/two is merged"]);
     team.ok("mv ../remote ../gone");

@@ -20,13 +20,15 @@ use countersign_review::shell_quote;
 
 use super::follow_up::{Remainder, Successors};
 use super::follow_up_rules::approvals_of;
-use super::merged::{CheckedMerge, MergeJob, has_only_outdated_trust, is_outdated_trust};
+use super::merged::{CheckedMerge, MergeJob};
 use super::queue::{ReadyPlan, Retry, state_when_done};
+use super::refused::{has_only_outdated_trust, is_outdated_trust};
 use super::{ApplyRequest, PlanOrigin};
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{
     FollowUp, ProtectedBranch, Supersession, TargetState, is_written_after_merge, new_plan_hint,
+    superseded_message,
 };
 use crate::plan_files::unapplied::{self, Progress};
 
@@ -42,7 +44,7 @@ pub(super) struct SignedPlan<'c> {
 
 impl SignedPlan<'_> {
     /// The checks of the plan whose applies count.
-    fn current(&self) -> &OfflineChecks {
+    pub(super) fn current(&self) -> &OfflineChecks {
         self.successors.current.as_ref().map_or(self.merged, |(_, checks)| checks)
     }
 
@@ -115,14 +117,15 @@ impl MergeJob<'_> {
         let is_covering = coverage.covered.iter().any(|file| file.plan.as_deref() == Some(name))
             || (has_only_outdated_trust(passed)
                 && awaiting.any(|file| file.plan.as_deref() == Some(name)));
-        let of_follow_up = signed.follow_up().and_then(|_| self.outcome_of(checks.plan(), session));
-        if passed.is_applied() || of_follow_up == Some(Outcome::Applied) {
+        let outcome = match signed.follow_up() {
+            Some(_) => self.outcome_of(checks.plan(), session),
+            None => passed.final_failure().filter(|_| !signed.is_followed()),
+        };
+        if passed.is_applied() || outcome == Some(Outcome::Applied) {
             let line = format!("{shown} is done: it was applied already.");
             merge.skip(name, document, state_when_done(document, self.commit), line);
-        } else if let Some(hint) = of_follow_up.and_then(|outcome| hint_if_ended(name, outcome)) {
-            let error = WorkflowError::new(Code::NotApplyable, hint)
-                .hint("correct it in a new pull request");
-            merge.refuse(name, document, error, Retry::IsUseless);
+        } else if let Some(end) = outcome.filter(|outcome| outcome.is_final()) {
+            self.review_ended(signed, end, branch, merge, session)?;
         } else if document.proposal.is_saved_plan() {
             let line = format!(
                 "{shown} is approved, and left to your own runner: `countersign apply --saved-plan`."
@@ -205,10 +208,7 @@ impl MergeJob<'_> {
             if !is_applied {
                 merge.queue.block(document, Retry::IsUseless);
             }
-            let line = format!(
-                "plans/{} is not applied: later merges have changed or reverted all of it.",
-                shell_quote(name)
-            );
+            let line = format!("{}.", superseded_message(name));
             let bytes = current.plan().bytes();
             if unapplied::progress(bytes, self.trusted, session) == Progress::Begun {
                 // Its lock would keep the plans of those merges out.
@@ -230,6 +230,7 @@ impl MergeJob<'_> {
         let without = supersession.replaced_operations();
         let mut ready = signed.queued(request);
         ready.is_made_of_edits = is_made_of_edits;
+        ready.is_of_cluster = self.is_of_cluster(plan);
         ready.new_plan_hint = if is_made_of_edits {
             Some(new_plan_hint(document, &origin))
         } else {
@@ -324,19 +325,6 @@ impl MergeJob<'_> {
         let ledger = LedgerSelection::for_plan(plan.bytes()).open(self.trusted, session).ok()?;
         ledger.outcome(plan.digest())
     }
-}
-
-/// Says that running the job again can do nothing for a plan, if its apply is over and has failed.
-pub(super) fn hint_if_ended(name: &str, outcome: Outcome) -> Option<String> {
-    let what = match outcome {
-        Outcome::NotReady => "was written, and did not become ready",
-        Outcome::RolledBack => "failed, and was rolled back",
-        Outcome::Abandoned => "was given up or superseded",
-        Outcome::Applied | Outcome::FailedClean | Outcome::Partial | Outcome::Indeterminate => {
-            return None;
-        }
-    };
-    Some(format!("plans/{} {what}, so there is nothing to resume", shell_quote(name)))
 }
 
 /// For a stale plan that has whole manifests, and whose edits came with another merge, if it has any.

@@ -6,26 +6,24 @@ use countersign_change::request::{
     RULES_TARGET, RecordedMerges, Records, RequestError, WorkTree, protected_tip,
 };
 use countersign_core::document::exit_code::Code;
+use countersign_gate::Author;
 use countersign_gate::request::{
-    CheckInputs, ExaminedPlan, PathState, PlanObjection, RecordPlace, Stage,
+    CheckInputs, ExaminedPlan, Objection, PathState, RecordPlace, Stage,
 };
-use countersign_gate::{Author, Refusal};
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_manifest::document::receipt::Outcome;
 use countersign_project::files::Scratch;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::shell_quote;
 
-use super::decide::{SignedPlan, hint_if_ended};
+use super::decide::SignedPlan;
 pub use super::queue::MergeApplier;
 use super::queue::{ApplyQueue, Retry};
+use super::refused::{has_only_outdated_trust, is_outdated_trust, is_refused_only_by};
 use crate::Session;
 use crate::check::{PullRequestCheck, check, examine_signed_again};
 use crate::outstanding::{
-    Merge, MergeOutcome, ProtectedBranch, State, TargetOutcome, TargetState,
-    is_written_after_merge, new_plan_hint,
+    Merge, MergeOutcome, ProtectedBranch, State, TargetOutcome, TargetState, is_written_after_merge,
 };
 use crate::pull_requests::{authors, merged_records};
 use crate::rules::rule_history;
@@ -61,7 +59,7 @@ pub struct CheckedMerge {
     order: ApplyOrder,
     pub(super) refusal: Option<WorkflowError>,
     /// They replace the hints of the check, where no signature can make a plan pass.
-    new_plan_hints: BTreeSet<String>,
+    pub(super) new_plan_hints: BTreeSet<String>,
     /// The directories of the plans that the check has made.
     pub(super) copies: Scratch,
 }
@@ -160,7 +158,7 @@ impl MergeJob<'_> {
         } else if !checked.found.not_standing.reasons.is_empty() {
             merge.add_hint("this merge does not pass without signatures: revert it, and bring the change again with approvals");
         }
-        let mut approved_again = Vec::new();
+        let (mut approved_again, mut refused_again) = (Vec::new(), None);
         // The authors of an earlier merge may be in records that were not fetched for this one.
         if records.is_some() && !changes.signed.is_subset(&changes.plans) {
             authors::fetch_push_records(self.tree, session);
@@ -168,7 +166,7 @@ impl MergeJob<'_> {
         for name in changes.signed.difference(&changes.plans) {
             match self.check_approved_again(name, &checked, session) {
                 Ok(plan) => approved_again.extend(plan),
-                Err(error) => _ = merge.refusal.get_or_insert(error),
+                Err(error) => _ = refused_again.get_or_insert(error),
             }
         }
         let plans = || checked.found.plans.iter().chain(&approved_again);
@@ -185,13 +183,18 @@ impl MergeJob<'_> {
             merge.refusal =
                 merge.refusal.map(|error| hints.fold(error.without_hints(), WorkflowError::hint));
         }
-        // If the check only misses the approvals of plans that have follow-ups, those decide.
+        // If the check only misses the approvals of plans that have follow-ups or have failed, their state decides.
         if signed.len() == plans().count()
             && signed.iter().any(|plan| !plan.examined.passes())
             && coverage.uncovered.iter().all(|file| file.planned)
+            && matches!(
+                checked.found.judgement.mergeable(),
+                Err(Objection::Uncovered | Objection::RefusedPlan)
+            )
         {
             merge.refusal = None;
         }
+        merge.refusal = merge.refusal.or(refused_again);
         if merge.refusal.is_some() {
             // A plan that the check makes for an auto-approval rule or `sign-from` is gone if it fails.
             let planned: BTreeSet<String> = plans()
@@ -205,6 +208,7 @@ impl MergeJob<'_> {
                 }
             }
         }
+        self.add_unplanned(&coverage.unplanned, &mut merge);
         for plan in &signed {
             self.decide(plan, &checked.found, &branch, &mut merge, session)?;
         }
@@ -397,69 +401,8 @@ impl MergeJob<'_> {
         }
         let successors = self.successors(merged, examined.editors(), recorded, session)?;
         let signed = SignedPlan { examined, merged, successors };
-        Ok((is_signed || signed.is_followed()).then_some(signed))
-    }
-
-    /// Whether no signature can make a refused plan pass.
-    fn is_past_signing(&self, refused: &ExaminedPlan) -> Result<bool, RequestError> {
-        let refusals = refused.checks().map(|checks| checks.refusals()).unwrap_or_default();
-        if refusals.iter().any(is_outdated_trust) {
-            return Ok(true);
-        }
-        Ok(self.trusted.config.keeps_records_in_refs()
-            && is_refused_only_by(refused, Refusal::awaits_approvals)
-            && !self.takes_late_decisions()?)
-    }
-
-    /// However often this job runs, it has the trust.json from before its merge. So it takes late
-    /// decisions only while that is the newest.
-    fn takes_late_decisions(&self) -> Result<bool, RequestError> {
-        let Some(tip) = protected_tip(self.tree)? else { return Ok(true) };
-        merged_records::has_same_trust(self.tree, self.base, &tip)
-    }
-
-    /// Notes a plan that the check has refused.
-    fn add_refused(
-        &self,
-        refused: &ExaminedPlan,
-        checked: &PullRequestCheck,
-        merge: &mut CheckedMerge,
-        session: &mut Session<'_>,
-    ) -> Result<(), WorkflowError> {
-        let (name, Some(plan)) = (refused.name(), refused.plan()) else { return Ok(()) };
-        let target = target_name(&plan.document().proposal);
-        let mut outcome = TargetOutcome::new(target, name, TargetState::Failed);
-        if let Some(error) = checked.errors_of(refused).first() {
-            outcome = outcome.because_of(error);
-        }
-        let mut retry = Retry::MayHelp;
-        let end = self.outcome_of(plan, session);
-        if end == Some(Outcome::Applied) && !refused.is_applied() {
-            // The plan is that of an earlier merge, and its approvals are used.
-            retry = Retry::IsUseless;
-            outcome.next = vec![self.revert_or_keep_hint()];
-            merge.new_plan_hints.insert(self.revert_or_keep_hint());
-        } else if let Some(ended) = end.and_then(|end| hint_if_ended(name, end)) {
-            retry = Retry::IsUseless;
-            let hint = format!("{ended}: see `countersign status plans/{}`", shell_quote(name));
-            merge.new_plan_hints.insert(hint);
-            outcome.causes = vec![ended];
-            outcome.next = vec!["correct it in a new pull request".to_owned()];
-        } else if self.is_past_signing(refused)?
-            && is_written_after_merge(plan.document(), &self.trusted.config)
-        {
-            retry = Retry::IsUseless;
-            let hint = new_plan_hint(plan.document(), &self.own_merge()?);
-            merge.new_plan_hints.insert(hint.clone());
-            outcome.next = vec![hint];
-            outcome.needs_new_plan = true;
-        } else if is_refused_only_by(refused, Refusal::awaits_approvals) {
-            outcome.state = TargetState::Waiting;
-            outcome.next = vec!["an approver approves the pull request again".to_owned()];
-        }
-        merge.queue.block(plan.document(), retry);
-        merge.queue.report(outcome);
-        Ok(())
+        Ok((is_signed || signed.is_followed() || examined.final_failure().is_some())
+            .then_some(signed))
     }
 
     /// Checks a plan of an earlier push that has new approvals. The authors of that push still do not
@@ -480,20 +423,4 @@ impl MergeJob<'_> {
             None => Ok(Some(plan).filter(ExaminedPlan::passes)),
         }
     }
-}
-
-/// Whether an apply has used a newer trust.json than that of the check.
-pub(super) fn is_outdated_trust(refusal: &Refusal) -> bool {
-    matches!(refusal, Refusal::TrustRolledBack { .. })
-}
-
-pub(super) fn has_only_outdated_trust(plan: &ExaminedPlan) -> bool {
-    is_refused_only_by(plan, is_outdated_trust)
-}
-
-fn is_refused_only_by(plan: &ExaminedPlan, is_meant: impl Fn(&Refusal) -> bool) -> bool {
-    !plan.passes()
-        && plan.objections().iter().all(
-            |objection| matches!(objection, PlanObjection::Refused(refusal) if is_meant(refusal)),
-        )
 }

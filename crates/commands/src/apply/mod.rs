@@ -1,6 +1,7 @@
 //! Applies a plan, or resumes or abandons a partial apply.
 
 mod decide;
+mod ended;
 mod follow_up;
 mod follow_up_authors;
 pub mod follow_up_job;
@@ -11,6 +12,7 @@ mod git_commit;
 pub mod merged;
 pub mod process;
 mod queue;
+mod refused;
 mod supersede;
 mod saved_plan;
 

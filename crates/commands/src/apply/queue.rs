@@ -10,6 +10,7 @@ use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
+use super::ended::IF_READY_LATER;
 use super::follow_up::{CallToSign, Offer, Remainder};
 use super::follow_up_rules::FollowUpRules;
 use super::forecast::changes_outputs;
@@ -37,6 +38,8 @@ pub(super) struct ReadyPlan {
     pub(super) remainder: Option<Remainder>,
     /// Whether it was made from the edits of its merge.
     pub(super) is_made_of_edits: bool,
+    /// Whether it writes objects, which can still become ready after its apply.
+    pub(super) is_of_cluster: bool,
     /// How a person plans it again, unless `plan --again` does.
     pub(super) new_plan_hint: Option<String>,
     /// Whether it is a follow-up.
@@ -208,6 +211,7 @@ impl ReadyPlan {
             stale: None,
             remainder: None,
             is_made_of_edits: false,
+            is_of_cluster: false,
             new_plan_hint: None,
             is_follow_up: false,
             rules: FollowUpRules::OfMerge,
@@ -258,7 +262,9 @@ impl ReadyPlan {
         }
         let lacks_approvals =
             matches!(error.code(), Code::ApprovalRequired | Code::ApprovalInvalid);
+        let may_become_ready = self.is_of_cluster && error.code() == Code::AppliedNotReady;
         let error = match &self.new_plan_hint {
+            _ if may_become_ready => error.hint(IF_READY_LATER),
             _ if is_stale && has_new_inputs => {
                 error.without_hints().hint(new_inputs_hint(&self.target))
             }
@@ -275,7 +281,7 @@ impl ReadyPlan {
         let is_over = is_stale || matches!(error.code(), Code::AppliedNotReady | Code::RolledBack);
         let retry = if is_over { Retry::IsUseless } else { Retry::MayHelp };
         let outcome = TargetOutcome {
-            can_be_retried: !is_over,
+            can_be_retried: !is_over || may_become_ready,
             needs_new_plan: is_stale && self.is_made_of_edits,
             ..self.outcome(TargetState::Failed)
         };
@@ -303,7 +309,7 @@ impl ReadyPlan {
                 "it is applied after the follow-up plan of {earlier}; the approvals are not used yet"
             ),
             (Retry::IsUseless, Some(hint)) => format!(
-                "that needs another plan; once {earlier} is right, plan this one again: {hint}"
+                "if {earlier} gets a correction, let that pull request also edit all that this plan changes, or plan it again afterwards: {hint}"
             ),
             (Retry::IsUseless | Retry::MayHelp, _) => format!(
                 "mend {earlier} first, then run this job again; the approvals are not used yet"

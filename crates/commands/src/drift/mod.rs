@@ -91,11 +91,16 @@ fn examine(
         .unfinished(&history.key)
         .map_err(|error| WorkflowError::from_error(error.code(), &error))?;
     if let Some(plan) = unfinished.first() {
+        let hint = if trusted.config.keeps_records_in_refs() {
+            "wait for it, or see `countersign status` for the next step"
+        } else {
+            "wait for it, or end it with `countersign apply PLAN --resume` or `--abandon`"
+        };
         return Err(WorkflowError::new(
             Code::LockHeld,
             format!("the apply of plan {plan} has not finished"),
         )
-        .hint("wait for it, or end it with `countersign apply PLAN --resume` or `--abandon`"));
+        .hint(hint));
     }
     let mut current = history.current()?;
     report.unreadable.append(&mut current.doubts);

@@ -1,7 +1,6 @@
 //! Finds the plans that later merges have brought for the same target.
 
-use countersign_change::request::{ChangeSet, Records, RequestRef};
-use countersign_manifest::document::proposal::Proposal;
+use countersign_change::request::{ChangeSet, Records, RequestRef, TargetName};
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
 use countersign_project::trusted::Trusted;
@@ -12,11 +11,11 @@ use super::{Merge, ProtectedBranch};
 use crate::ledger::selection::LedgerSelection;
 
 impl ProtectedBranch {
-    /// The plans of a proposal's target that are committed, recorded or still in their refs. `later` is
+    /// The plans of a target that are committed, recorded or still in their refs. `later` is
     /// all that the branch has changed since `merge`.
     pub(super) fn later_plans(
         &self,
-        proposal: &Proposal,
+        name: &TargetName,
         merge: &Merge,
         later: &ChangeSet,
         trusted: &Trusted,
@@ -40,8 +39,7 @@ impl ProtectedBranch {
         let mut plans = Vec::new();
         for bytes in records.only(|path| path.ends_with(PLAN_FILE)).read(tree)?.into_values() {
             let LedgerSelection { env, target } = LedgerSelection::for_plan(&bytes);
-            if env.as_ref() == Some(&proposal.environment)
-                && target.as_ref() == Some(&proposal.target)
+            if env.zip(target).as_ref() == Some(name)
                 && let Ok(plan) = Plan::open(crlf_to_lf(bytes))
                 && plan.document().effect.target.source_scope().is_none()
             {

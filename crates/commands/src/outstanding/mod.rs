@@ -34,6 +34,7 @@ pub(crate) use self::superseded::{
     Supersession, is_applied, is_indivisible, is_written_after_merge,
 };
 use crate::Session;
+use crate::ledger::selection::LedgerSelection;
 use crate::plan_files::folder;
 use crate::plan_files::unapplied::{self, Progress};
 use crate::pull_requests::merged_records::remaining_refs;
@@ -47,8 +48,10 @@ pub const BEGUN_IN_PIPELINE: &str = "In a pipeline, run the CI job of its merge 
 /// A merged plan that has no complete receipt.
 #[derive(Debug)]
 pub struct OutstandingPlan {
-    /// The name of its directory in `plans/`, or of its target while it is [`State::Unplanned`].
+    /// The name of its directory in `plans/`, or of its target while it has no plan.
     pub name: String,
+    /// `ENVIRONMENT/TARGET`; empty if the plan names none.
+    pub target: String,
     /// What has brought it.
     pub merge: Merge,
     /// What is left to do.
@@ -60,10 +63,14 @@ pub struct OutstandingPlan {
 pub enum State {
     /// It passes without signatures, so the job of its merge makes the plan. That job has not run.
     Unplanned,
+    /// It needs a signed plan, and was merged without one.
+    MergedWithoutPlan,
     /// No apply has written anything.
     Unapplied,
     /// It comes after this target, which its job could not apply.
     Waiting(TargetName),
+    /// It comes after this target, whose plan cannot be resumed. The text says how to plan it again.
+    HeldBack(TargetName, String),
     /// An apply has stopped half-way, or is running.
     Begun,
     /// Later merges have changed or reverted all of it, so nothing is left.
@@ -89,19 +96,24 @@ impl ProtectedBranch {
         let remaining = remaining_refs(&self.tree, &self.recorded, head)?;
         for (request, recorded) in &remaining {
             let merge = Merge::of_entry(&recorded.entry)?;
-            for name in self.unapplied_plans_of_job(request, &merge)? {
-                found.push(OutstandingPlan { name, merge: merge.clone(), state: State::Unapplied });
+            for row in self.unapplied_plans_of_job(request, &merge)? {
+                let state = row.earlier_target().map_or(State::Unapplied, State::Waiting);
+                found.push(OutstandingPlan {
+                    name: row.plan,
+                    target: row.target,
+                    merge: merge.clone(),
+                    state,
+                });
+            }
+            for target in self.targets_without_plan(request, &merge, trusted)? {
+                found.push(OutstandingPlan::of_target(target, &merge, State::MergedWithoutPlan));
             }
             merges.push((merge, recorded.records.clone(), follow_ups.with_ref(request)));
         }
         for (merge, records) in self.unrecorded_merges(head, trusted)? {
             if records.documents().is_empty() {
-                for name in self.clusters_reached_by(&merge, trusted)? {
-                    found.push(OutstandingPlan {
-                        name,
-                        merge: merge.clone(),
-                        state: State::Unplanned,
-                    });
+                for target in self.clusters_reached_by(&merge, trusted)? {
+                    found.push(OutstandingPlan::of_target(target, &merge, State::Unplanned));
                 }
             }
             merges.push((merge, records, follow_ups.clone()));
@@ -164,17 +176,21 @@ impl ProtectedBranch {
             return None;
         }
         let waiting = succession.open.filter(|open| open.plan_bytes().is_some());
+        let LedgerSelection { env, target } = LedgerSelection::for_plan(&plan);
+        let target =
+            env.zip(target).map(|(env, target)| format!("{env}/{target}")).unwrap_or_default();
         let state = match (self.state_of(plan, merge, trusted, session), waiting) {
-            (State::Unapplied | State::Waiting(_) | State::NeedsNewPlan(_), Some(_)) => {
-                State::NeedsNewPlan(
-                    "approve its pull request again, which has a follow-up plan".to_owned(),
-                )
-            }
+            (
+                State::Unapplied | State::Waiting(_) | State::HeldBack(..) | State::NeedsNewPlan(_),
+                Some(_),
+            ) => State::NeedsNewPlan(
+                "approve its pull request again, which has a follow-up plan".to_owned(),
+            ),
             // Its lock stays until a job ends it.
             _ if progress == Progress::Begun => State::Begun,
             (state, _) => state,
         };
-        Some(OutstandingPlan { name, merge: merge.clone(), state })
+        Some(OutstandingPlan { name, target, merge: merge.clone(), state })
     }
 
     fn state_of(
@@ -238,13 +254,11 @@ impl Supersession {
         let name = &plan.proposal.name;
         match self {
             Self::None | Self::OtherFields => Ok(()),
-            Self::Whole { .. } => Err(WorkflowError::new(
-                Code::PlanStale,
-                format!(
-                    "plans/{name} is superseded: later merges have changed or reverted all of it"
-                ),
-            )
-            .hint("nothing is left to apply; to bring the change back, open a new pull request")),
+            Self::Whole { .. } => {
+                Err(WorkflowError::new(Code::PlanStale, superseded_message(name.as_str())).hint(
+                    "nothing is left to apply; to bring the change back, open a new pull request",
+                ))
+            }
             Self::Part { changed, .. } => Err(WorkflowError::new(
                 Code::PlanStale,
                 format!("plans/{name} needs a new plan: later merges have changed a part of it"),
@@ -253,6 +267,14 @@ impl Supersession {
             .hint(new_plan_hint(plan, merge))),
         }
     }
+}
+
+/// It does not say "not applied", since a later plan may have brought the same values.
+pub(crate) fn superseded_message(name: &str) -> String {
+    format!(
+        "plans/{} is superseded: later merges have changed or reverted all of it, or have planned it again",
+        shell_quote(name)
+    )
 }
 
 /// How to plan what a merged plan has left undone.
@@ -274,6 +296,10 @@ pub(crate) fn new_plan_hint(plan: &PlanDocument, merge: &Merge) -> String {
 }
 
 impl OutstandingPlan {
+    fn of_target(target: String, merge: &Merge, state: State) -> Self {
+        Self { name: target.clone(), target, merge: merge.clone(), state }
+    }
+
     /// It is named, because a merge may have got the records of another pull request with the same diff.
     fn place_of_signatures(&self) -> String {
         match Vec::from_iter(&self.merge.requests).as_slice() {
@@ -292,6 +318,15 @@ impl fmt::Display for OutstandingPlan {
                 f,
                 "An edit that may change {} is merged, and not applied: wait for the job `merged`, or start it.",
                 self.name
+            ),
+            State::MergedWithoutPlan => write!(
+                f,
+                "An edit of {} is merged without a plan, and not applied: revert it, or edit that target again in a pull request that gets its plan.",
+                self.name
+            ),
+            State::HeldBack((environment, target), hint) => write!(
+                f,
+                "{plan} is merged, and held back by {environment}/{target}: the job of its merge says why, and whether running it again can help. If the change is still wanted after a correction there: {hint}."
             ),
             State::Begun => write!(f, "{plan} is begun, and not finished. {BEGUN_IN_PIPELINE}"),
             State::Waiting((environment, target)) => write!(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use countersign_change::request::{RequestError, RequestRef, WorkTree};
+use countersign_change::request::{RequestError, RequestRef, TargetName, WorkTree};
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_project::git::ObjectId;
@@ -89,6 +89,15 @@ impl TargetOutcome {
         Self { causes, next: error.hints().to_vec(), ..self }
     }
 
+    /// Whether the target's edits were merged without the plan that they need.
+    pub(super) fn lacks_plan(&self) -> bool {
+        self.plan.is_empty() && self.needs_new_plan
+    }
+
+    pub(super) fn earlier_target(&self) -> Option<TargetName> {
+        parse_target(self.waits_for.as_ref()?)
+    }
+
     /// Whether something is left to do.
     pub fn is_open(&self) -> bool {
         matches!(self.state, TargetState::Waiting | TargetState::Failed)
@@ -117,11 +126,12 @@ impl MergeOutcome {
     /// advice, since anybody could have written it.
     pub(super) fn state_of(&self, plan: &PlanDocument, merge: &Merge) -> Option<State> {
         let row = self.targets.iter().find(|row| row.plan == plan.proposal.name.as_str())?;
-        if row.needs_new_plan {
-            return Some(State::NeedsNewPlan(new_plan_hint(plan, merge)));
+        match (row.earlier_target(), row.needs_new_plan) {
+            (Some(earlier), true) => Some(State::HeldBack(earlier, new_plan_hint(plan, merge))),
+            (Some(earlier), false) => Some(State::Waiting(earlier)),
+            (None, true) => Some(State::NeedsNewPlan(new_plan_hint(plan, merge))),
+            (None, false) => None,
         }
-        let (environment, target) = row.waits_for.as_ref()?.split_once('/')?;
-        Some(State::Waiting((environment.parse().ok()?, target.parse().ok()?)))
     }
 
     /// Brings the copy in a ref up to date. Its texts must be masked.
@@ -157,13 +167,15 @@ impl ProtectedBranch {
             let Some(noted) = noted.filter(|_| merge.last != *head) else { continue };
             let mut plans = BTreeMap::from_iter(self.documents_to_apply(&recorded.records)?);
             let left_of_job = self.unapplied_plans_of_job(&request, &merge)?;
+            let without_plan = self.targets_without_plan(&request, &merge, trusted)?;
             let mut outcome = noted.clone();
             for row in outcome.targets.iter_mut().filter(|row| row.is_open()) {
                 let is_superseded = match plans.remove(&row.plan) {
                     Some(plan) => {
                         self.state_of(plan, &merge, trusted, session) == State::Superseded
                     }
-                    None => row.is_made_by_job && !left_of_job.contains(&row.plan),
+                    None if row.lacks_plan() => !without_plan.contains(&row.target),
+                    None => row.is_made_by_job && !left_of_job.contains(row),
                 };
                 if is_superseded {
                     *row =
@@ -177,6 +189,12 @@ impl ProtectedBranch {
         }
         Ok(revised)
     }
+}
+
+/// Reads `ENVIRONMENT/TARGET`.
+pub(super) fn parse_target(name: &str) -> Option<TargetName> {
+    let (environment, target) = name.split_once('/')?;
+    Some((environment.parse().ok()?, target.parse().ok()?))
 }
 
 /// Removes what jobs have added to a ref after its merge, so that the ref can be deleted.

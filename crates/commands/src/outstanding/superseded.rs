@@ -81,7 +81,7 @@ impl ProtectedBranch {
         let mut later = ChangeSet::between(&self.tree, &merge.last, &self.tip, trusted)?;
         let follow_ups = FollowUps::recorded(&self.tree)?;
         let mut successors = Vec::new();
-        for next in self.later_plans(&plan.proposal, merge, &later, trusted)? {
+        for next in self.later_plans(&name, merge, &later, trusted)? {
             if !self.lacks_its_edits(&next, merge)?
                 || is_applied(&next, &follow_ups, trusted, session)
             {

@@ -7,7 +7,8 @@ use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::{Merge, MergeOutcome, ProtectedBranch};
+use super::outcome::parse_target;
+use super::{Merge, MergeOutcome, ProtectedBranch, TargetOutcome};
 
 /// How many commits after the newest recorded merge are compared with the refs.
 const MAX_UNRECORDED_COMMITS: usize = 20;
@@ -71,16 +72,14 @@ impl ProtectedBranch {
         Ok(reached.iter().map(|(environment, name)| format!("{environment}/{name}")).collect())
     }
 
-    /// The names of the plans that the job of a merge has made for an auto-approval rule or `sign-from`,
+    /// The plans that the job of a merge has made for an auto-approval rule or `sign-from`,
     /// and has not applied. None are left once later merges have edited all of its files again.
     pub(super) fn unapplied_plans_of_job(
         &self,
         request: &RequestRef,
         merge: &Merge,
-    ) -> Result<Vec<String>, WorkflowError> {
-        let outcome = MergeOutcome::read(request, &self.tree);
-        let outcome = outcome.filter(|outcome| outcome.commit == merge.last.as_str());
-        let mut targets = outcome.map(|outcome| outcome.targets).unwrap_or_default();
+    ) -> Result<Vec<TargetOutcome>, WorkflowError> {
+        let mut targets = self.noted_targets(request, merge);
         targets.retain(|target| target.is_made_by_job && target.is_open());
         let Some(base) = merge.base.as_ref().filter(|_| !targets.is_empty()) else {
             return Ok(Vec::new());
@@ -91,6 +90,39 @@ impl ProtectedBranch {
         if own.iter().all(|file| later.iter().any(|other| other.path == file.path)) {
             return Ok(Vec::new());
         }
-        Ok(targets.into_iter().map(|target| target.plan).collect())
+        Ok(targets)
+    }
+
+    /// The root modules and stacks for which the job of a merge has found no plan, until their edits are reverted
+    /// or a later merge has planned them.
+    pub(super) fn targets_without_plan(
+        &self,
+        request: &RequestRef,
+        merge: &Merge,
+        trusted: &Trusted,
+    ) -> Result<Vec<String>, WorkflowError> {
+        let mut noted = self.noted_targets(request, merge);
+        noted.retain(TargetOutcome::lacks_plan);
+        let Some(base) = merge.base.as_ref().filter(|_| !noted.is_empty()) else {
+            return Ok(Vec::new());
+        };
+        let still_edited = ChangeSet::between(&self.tree, base, &self.tip, trusted)?.modules;
+        let later = ChangeSet::between(&self.tree, &merge.last, &self.tip, trusted)?;
+        let mut left = Vec::new();
+        for TargetOutcome { target, .. } in noted {
+            if let Some(name) = parse_target(&target)
+                && still_edited.iter().any(|module| module.text.name() == name)
+                && self.later_plans(&name, merge, &later, trusted)?.is_empty()
+            {
+                left.push(target);
+            }
+        }
+        Ok(left)
+    }
+
+    fn noted_targets(&self, request: &RequestRef, merge: &Merge) -> Vec<TargetOutcome> {
+        let outcome = MergeOutcome::read(request, &self.tree);
+        let outcome = outcome.filter(|outcome| outcome.commit == merge.last.as_str());
+        outcome.map(|outcome| outcome.targets).unwrap_or_default()
     }
 }

@@ -37,6 +37,14 @@ pub trait Execute: Preview {
 
     /// Reports what abandoned attempts left behind. Changes nothing except their own leftovers.
     fn report_abandoned(&self, plan: &Plan, attempts: &[ApprovalId], ledger: &Ledger) -> Report;
+
+    /// Checks that all that a plan has written is still as written, and ready now. Changes nothing.
+    ///
+    /// # Errors
+    /// Says what is not, or why that is not known.
+    fn ensure_ready_as_written(&self, _plan: &Plan) -> Result<(), String> {
+        Err("this kind of target cannot be asked again".to_owned())
+    }
 }
 
 /// Makes the next record of a target from the signed digest, the plan that ran, and its result; `None` if

@@ -37,6 +37,8 @@ pub struct ExaminedPlan {
     /// Whether it was applied before its merge or by an earlier run for the same push, and so has spent
     /// its approvals.
     is_applied: bool,
+    /// How an earlier run for the same push has failed for good, after it had spent the approvals.
+    final_failure: Option<Outcome>,
     is_current: bool,
     /// Whether its edits were pushed past the check. It then covers nothing of the request.
     keeps_merged_change: bool,
@@ -68,6 +70,7 @@ impl ExaminedPlan {
             doubt: None,
             drift: None,
             is_applied: false,
+            final_failure: None,
             is_current: false,
             keeps_merged_change: false,
             has_ledger: false,
@@ -76,9 +79,15 @@ impl ExaminedPlan {
     }
 
     /// A plan that this program has made under a standing approval.
-    pub(super) fn made(checks: OfflineChecks, is_applied: bool) -> Self {
+    pub(super) fn made(checks: OfflineChecks, end: Option<Outcome>) -> Self {
         let name = checks.plan().document().proposal.name.to_string();
-        Self { is_applied, is_current: true, has_ledger: true, ..Self::new(name, Ok(checks)) }
+        Self {
+            is_applied: end == Some(Outcome::Applied),
+            final_failure: end.filter(is_final_failure),
+            is_current: true,
+            has_ledger: true,
+            ..Self::new(name, Ok(checks))
+        }
     }
 
     /// The name of its folder.
@@ -118,6 +127,11 @@ impl ExaminedPlan {
     /// Whether it was applied before its merge, or by an earlier run for the same push.
     pub fn is_applied(&self) -> bool {
         self.is_applied
+    }
+
+    /// How an earlier run for the same push has failed for good, after it had spent the approvals.
+    pub fn final_failure(&self) -> Option<Outcome> {
+        self.final_failure
     }
 
     /// Whether its edits were pushed past the check, and it lets the quorum keep them.
@@ -190,6 +204,9 @@ pub(super) fn examine_in_request(
     let is_repeated = (past.is_some() || is_of_rules) && was_merged_before(plan, inputs)?;
     let is_applied =
         past.is_some() && !is_repeated && plan.document().proposal.name.as_str() == name;
+    let has_failed = inputs.stage == Stage::Merged
+        && outcome.as_ref().is_some_and(is_final_failure)
+        && !was_merged_before(plan, inputs)?;
     let repetition = (is_of_rules && is_repeated)
         .then(|| drift::stale(plan.digest(), vec![REPEATED_RULES.to_owned()]));
     let kept = kept_change(name, plan, changes, inputs, surroundings)?;
@@ -209,6 +226,7 @@ pub(super) fn examine_in_request(
     }
     examined.drift = examined.drift.or(repetition);
     (examined.is_applied, examined.is_current) = (is_applied, is_current);
+    examined.final_failure = outcome.filter(|_| has_failed);
     if let Some(past) = past.filter(|_| is_applied) {
         examined.doubt = past.doubt;
     }
@@ -353,6 +371,10 @@ fn awaits_merge(
     };
     let ledger = surroundings.ledger(target_of_plan(&files.bytes))?;
     early_apply::awaits_merge(checks, &files.attestations, &ledger, inputs, surroundings.worker())
+}
+
+fn is_final_failure(outcome: &Outcome) -> bool {
+    outcome.is_final() && *outcome != Outcome::Applied
 }
 
 /// Whether another merge has had this plan, under any name. An old one must not cover its edit twice.

@@ -309,8 +309,10 @@ impl Unplanned<'_> {
     ) -> Result<ExaminedPlan, WorkflowError> {
         let (trusted, ledger) = (self.inputs.trusted, self.ledger);
         let name = plan.document().proposal.name.to_string();
-        let applied = ledger.filter(|one| one.outcome(plan.digest()) == Some(Outcome::Applied));
-        let attempts = applied.map(|ledger| ledger.attempts(plan.digest())).transpose()?;
+        let outcome = ledger.and_then(|ledger| ledger.outcome(plan.digest()));
+        let is_merged = self.inputs.stage == Stage::Merged;
+        let end = outcome.filter(|end| *end == Outcome::Applied || (is_merged && end.is_final()));
+        let attempts = end.and(ledger).map(|ledger| ledger.attempts(plan.digest())).transpose()?;
         let attestations = &Attestations::default();
         let checks = match attempts.unwrap_or_default().pop() {
             // It stays applied after the standing approval has expired.
@@ -342,7 +344,7 @@ impl Unplanned<'_> {
         if let Some(refusal) = checks.refusals().iter().find(|refusal| !refusal.is_freeze()) {
             return Err(refusal.to_error(&name));
         }
-        Ok(ExaminedPlan::made(checks, applied.is_some()))
+        Ok(ExaminedPlan::made(checks, end))
     }
 
     /// The verifier would refuse such edits in the end. Asking now gets them a plan that people can sign.

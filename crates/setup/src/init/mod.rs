@@ -440,7 +440,9 @@ fn print_target_config(
         session.print_json(&json!({"target": found.json(), "toml": lines}));
         return Ok(Code::Ok);
     }
-    session.note(&found.describe_with_name(name.as_str()));
+    for line in found.describe_with_name(name.as_str()).lines() {
+        session.note(line.trim_start());
+    }
     session.note("countersign.toml already exists and was not changed; add these lines to it:");
     session.print(&lines);
     Ok(Code::Ok)

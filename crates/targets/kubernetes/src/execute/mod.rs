@@ -17,6 +17,7 @@ mod change_task;
 mod drift;
 mod hooks;
 mod in_flight;
+mod late_readiness;
 mod rollout_status;
 mod replace;
 mod compare;
@@ -104,6 +105,10 @@ impl Execute for ClusterTarget<'_> {
 
     fn report_abandoned(&self, plan: &Plan, _attempts: &[ApprovalId], _ledger: &Ledger) -> Report {
         report_abandoned(plan, self.execution_target())
+    }
+
+    fn ensure_ready_as_written(&self, plan: &Plan) -> Result<(), String> {
+        late_readiness::ensure_ready_as_written(plan, self.execution_target())
     }
 }
 

@@ -1,0 +1,110 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2329 # `exits` and `rules` call functions by their names.
+# What comes after a rollout that does not become ready, or after a module that has no plan.
+
+# shellcheck source=/dev/null
+. "$TESTS/follow_ups.sh"
+
+# canary TAG
+canary() {
+  mkdir -p canary
+  cat >canary/web.yaml <<END
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, namespace: canary, annotations: {countersign/wait: "1"}}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: "web:$1"}]}
+END
+}
+
+# The target main comes after it.
+add_canary() {
+  local cluster
+  cluster=$(grep -E '^(context|cluster|ca) =' countersign.toml)
+  sed -i '/^namespaces/a after = ["canary"]' countersign.toml
+  printf '\n[environments.prod.targets.canary]\nkind = "kubernetes"\n%s\nnamespaces = ["canary"]\nsource = "canary"\n' "$cluster" >>countersign.toml
+}
+
+# This cluster has no controllers.
+finish_rollout() {
+  kubectl -n canary get deployment web -o json |
+    jq '.status = {observedGeneration: .metadata.generation, replicas: 1, updatedReplicas: 1, readyReplicas: 1, availableReplicas: 1,
+      conditions: [{type: "Available", status: "True"}, {type: "Progressing", status: "True", reason: "NewReplicaSetAvailable"}]}' |
+    kubectl replace --subresource status -f -
+}
+
+value_of_c() { kubectl -n shop get configmap c --ignore-not-found -o 'jsonpath={.data.value}'; }
+
+# merge_rollout TAG COMMAND...: merges edits of both targets, which the command lets pass. MERGE becomes the merge.
+merge_rollout() {
+  as carol && branch "tag-$1" && canary "$1" && edit c "$1" && push
+  "${@:2}"
+  squash_of carol "tag-$1"
+  MERGE=$(tip main)
+  exits 22 job "$MERGE"
+  says "if it becomes ready by itself"
+}
+
+a_slow_rollout_holds_the_next_target_until_it_is_ready_as_signed() {
+  team_with_cluster
+  kubectl create namespace canary
+  rules order add_canary
+  merge_rollout 2 sign tag-2
+  exits 22 job "$MERGE"
+  says "held back by prod/canary"
+  lacks "is not approved"
+
+  kubectl -n canary set image deployment/web web=web:1 && finish_rollout
+  exits 22 job "$MERGE"
+  says "no longer as it was written"
+  same "$(value_of_c)" ""
+  kubectl -n canary set image deployment/web web=web:2 --field-manager countersign && finish_rollout
+  exits 0 job "$MERGE"
+  says "has become ready"
+  same "$(value_of_c) $(open_refs)" "2 "
+  as bob && branch main
+  exits 0 countersign status
+  says "No merged plan is left"
+}
+
+a_correction_of_a_rollout_lets_nothing_after_it_go_on() {
+  team_with_cluster
+  kubectl create namespace canary
+  rules order add_canary
+  rules less sign_from
+  merge_rollout 2 check tag-2 carol
+  finish_rollout
+  exits 0 job "$MERGE"
+
+  merge_rollout 3 check tag-3 carol
+  as carol && branch back && canary 4 && push
+  check back carol
+  squash_of carol back
+  exits 22 job "$(tip main)"
+  finish_rollout
+  exits 16 job "$MERGE"
+  says "is superseded" "comes after prod/canary"
+  same "$(value_of_c)" 2
+}
+
+a_module_that_is_merged_without_a_plan_is_listed_until_it_has_one() {
+  team_with_modules
+  as carol && branch large && sed -i s/small/large/ app/main.tf && push
+  exits 11 check large carol
+  squash_of carol large
+  exits 11 job "$(tip main)"
+  as bob && branch main
+  exits 0 countersign status
+  says "An edit of app/main is merged without a plan"
+
+  as carol && branch again && echo '# Large' >>app/main.tf && push
+  request_event again carol >/dev/null
+  exits 0 modules again
+  sign again
+  squash_of carol again
+  exits 0 job "$(tip main)"
+  same "$(state_of_app) $(open_refs)" "large subnet-old "
+}
