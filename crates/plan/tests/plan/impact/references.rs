@@ -164,3 +164,21 @@ fn a_folder_of_routes_need_not_have_their_services() {
     let knative = named("serving.knative.dev/v1", "Service", "board", json!({}));
     assert_eq!(missing(&folder([knative]).create(route("shop", "board"))), NONE);
 }
+
+#[test]
+fn a_sealed_secret_has_only_its_own_keys_unless_it_patches() {
+    let patch = json!({"metadata": {"annotations": {"sealedsecrets.bitnami.com/patch": "true"}}});
+    for (key, optional, template, wanted) in [
+        ("url", false, json!({}), "Secret mail:url"),
+        ("user", false, json!({}), ""),
+        ("url", true, json!({}), ""),
+        ("url", false, json!({"data": {"url": "x"}}), ""),
+        ("url", false, patch, ""),
+    ] {
+        let spec = json!({"encryptedData": {"user": "x"}, "template": template});
+        let sealed = named("bitnami.com/v1alpha1", "SealedSecret", "mail", spec);
+        let source = json!({"secretKeyRef": {"name": "mail", "key": key, "optional": optional}});
+        let reader = pod("job", json!({"env": [{"name": "A", "valueFrom": source}]}));
+        assert_eq!(missing(&folder([sealed]).create(reader)).concat(), wanted, "{template}");
+    }
+}

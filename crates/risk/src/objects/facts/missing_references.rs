@@ -22,7 +22,7 @@ use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
 use super::{host_names, references, required_lists, value_references};
 use crate::objects::assessment::ChangeView;
-use crate::objects::object_fields::{has_text, id, members, sources, text};
+use crate::objects::object_fields::{annotation, has_text, id, members, sources, text};
 use crate::objects::observed::FolderContents;
 
 /// The references of built-in kinds that must resolve. cert-manager creates the Secrets for TLS.
@@ -111,7 +111,7 @@ struct Check<'g, 'a> {
     searches: usize,
 }
 
-/// An edge to each missing object, and to each ConfigMap that lacks a key.
+/// An edge to each missing object, and to each ConfigMap or sealed Secret that lacks a key.
 pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {
     let mut check = Check { graph, named_before: OnceCell::new(), searches: 0 };
     for change in cases.iter().filter(|case| !case.actions.is_empty() && !case.after.is_null()) {
@@ -217,14 +217,36 @@ impl Check<'_, '_> {
         })
     }
 
-    /// The keys of a Secret in Git are often filled in later, so only a ConfigMap counts.
+    /// The keys of a plain Secret in Git are often filled in later, so it does not count.
     fn lacks_key(&self, name: &ResourceId, key: &str) -> bool {
         if name.kind != "ConfigMap" {
+            return name.kind == "Secret" && self.lacks_sealed_key(name, key);
+        }
+        let Some(config) = self.object_after(name) else { return false };
+        !members(config, "/data").chain(members(config, "/binaryData")).any(|(own, _)| own == key)
+    }
+
+    /// Whether a SealedSecret writes all keys of a Secret, and not this one.
+    fn lacks_sealed_key(&self, secret: &ResourceId, key: &str) -> bool {
+        let writer = id("bitnami.com", "SealedSecret", &secret.namespace, &secret.name);
+        let Some(sealed) = self.object_after(&writer) else { return false };
+        let mut keys =
+            members(sealed, "/spec/encryptedData").chain(members(sealed, "/spec/template/data"));
+        if keys.any(|(own, _)| own == key) {
             return false;
         }
+        // A Secret that is only patched keeps the keys that it has from elsewhere.
+        let declarations =
+            [Some(sealed), sealed.pointer("/spec/template"), self.object_after(secret)];
+        declarations
+            .into_iter()
+            .flatten()
+            .all(|object| annotation(object, "sealedsecrets.bitnami.com/patch") != "true")
+    }
+
+    fn object_after(&self, name: &ResourceId) -> Option<&Value> {
         self.graph.request(|lists| required_lists::for_object(lists, references::key(name)));
-        let Some(config) = self.graph.node(name).and_then(|node| node.after) else { return false };
-        !members(config, "/data").chain(members(config, "/binaryData")).any(|(own, _)| own == key)
+        self.graph.node(name)?.after
     }
 
     /// Whether the same field named an object of the folder before.

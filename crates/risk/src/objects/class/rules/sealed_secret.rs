@@ -1,14 +1,31 @@
-//! The rule for a SealedSecret that gets another name or namespace with the same ciphertext.
+//! Rules for a SealedSecret that is renamed with the same ciphertext, or lacks a key that pods need.
 //!
 //! Source: the README of bitnami-labs/sealed-secrets, "Scopes".
 
-use crate::objects::class::aliases::{OUTAGE, POSSIBLE};
+use crate::objects::class::aliases::{ADDITIVE, CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::facts::edge_types;
 use crate::objects::object_fields::annotation;
 use crate::rules::quote;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
+    check_needed_keys(context, out);
+    check_rename(context, out);
+}
+
+/// Only a SealedSecret shows that a Secret lacks a key. Old pods usually run on, so this is no outage.
+fn check_needed_keys(context: &RuleContext<'_>, out: &mut Findings) {
+    let mut absent = context.outgoing(edge_types::USES_ABSENT);
+    if absent.any(|edge| edge.to.kind == "Secret" && !edge_types::part(&edge.by).is_empty()) {
+        let class = if context.verb == ChangeKind::Create { ADDITIVE } else { DISRUPTIVE };
+        let says = "its new pods need a key that their SealedSecret lacks";
+        out.add(class, CERTAIN, "sealed.key-absent", says);
+        out.leave_to_people();
+    }
+}
+
+fn check_rename(context: &RuleContext<'_>, out: &mut Findings) {
     if (context.group(), context.kind()) != ("bitnami.com", "SealedSecret")
         || context.verb != ChangeKind::Create
     {
