@@ -8,6 +8,7 @@ use countersign_manifest::document::effect::{FileChange, TargetIdentity};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::kustomization::split;
 use countersign_manifest::object::is_manifest_name;
+use countersign_plan::built::marks::OBJECTS_LISTED;
 use countersign_plan::{check, source_diff};
 use countersign_verify::place::depth;
 
@@ -49,9 +50,37 @@ pub(super) fn of_whole_file(
     let target = &plan.effect.target;
     let path = name_of_built_file(target, &file.path)
         .unwrap_or_else(|| target.path_in_project(&file.path));
-    let masked = masker.map(|masker| masker.file(file));
-    let diff = text_diff::diff_file(masked.as_ref().unwrap_or(file), Span::name(&path), detail);
+    let diff = text_diff::diff_file(&shown_file(target, file, masker), Span::name(&path), detail);
     (path, diff)
+}
+
+/// One of a plan's own files, without secrets and without the mark that a build gives an application.
+pub(super) fn shown_file(
+    target: &TargetIdentity,
+    file: &FileChange,
+    masker: Option<&PageMasker>,
+) -> FileChange {
+    let mut shown = masker.map_or_else(|| file.clone(), |masker| masker.file(file));
+    if target.is_entry_point() {
+        for text in shown.before.iter_mut().chain(&mut shown.after) {
+            if let Some(unmarked) = without_mark(text) {
+                *text = unmarked;
+            }
+        }
+    }
+    shown
+}
+
+/// A build writes each manifest with sorted keys and the same indentation.
+fn without_mark(manifest: &str) -> Option<String> {
+    let (start, rest) = manifest.split_once("\nmetadata:\n  annotations:\n")?;
+    let mut lines = Vec::from_iter(rest.split_inclusive('\n'));
+    let count = lines.iter().take_while(|line| line.starts_with("    ")).count();
+    let mark = format!("    {OBJECTS_LISTED}: ");
+    let position = lines.iter().take(count).position(|line| line.starts_with(&mark))?;
+    lines.remove(position);
+    let key = if count == 1 { "" } else { "  annotations:\n" };
+    Some(format!("{start}\nmetadata:\n{key}{}", lines.concat()))
 }
 
 /// The files of a build are not in Git, so they must not read as paths. `None` for other targets.

@@ -20,6 +20,7 @@ mod overlays;
 mod previews;
 mod review_rules;
 mod warnings;
+mod whole_story;
 mod will_not_apply;
 mod partly_read;
 

@@ -111,5 +111,5 @@ fn an_edit_that_no_target_reads_has_its_own_row_and_counts_once() {
     shop.write("shop/other/web.yaml", other.replace("replicas: 2", "replicas: 3"));
     let review = shop.run(&["diff"]).exits(0).stdout;
     assert!(review.contains("Deployment payments/web"), "{review}");
-    assert!(review.contains("Plan: 4 to change."), "{review}");
+    assert!(review.contains("Plan: 3 to change. Perhaps also 1 to change"), "{review}");
 }

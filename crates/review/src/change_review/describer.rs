@@ -18,7 +18,7 @@ use crate::field_change::{FieldView, changed_fields};
 use crate::masking::PageMasker;
 use crate::span::{Line, MAX_NAMES, Span, comma_list};
 use crate::verb::Verb;
-use crate::{Detail, DraftOf, Page, built, change_notes};
+use crate::{Detail, DraftOf, Page, built, change_notes, source_diffs};
 
 /// Describes the changes of one plan.
 pub(super) struct Describer<'d> {
@@ -159,6 +159,13 @@ impl<'d> Describer<'d> {
             if secrets::has_hidden_values(side) {
                 secrets::label_hidden_values(Arc::make_mut(side));
             }
+            // A manifest with an invalid name is the content of a file.
+            if change.id.group == edited_file::GROUP
+                && self.page.plan.effect.target.is_entry_point()
+                && let Some(manifest) = Arc::make_mut(side).get_mut("content")
+            {
+                marks::remove_annotations(manifest, &[marks::OBJECTS_LISTED]);
+            }
             let is_marked = marks::ALL.iter().any(|mark| !annotation(side, mark).is_empty());
             if is_marked && (self.page.plan.effect.target.is_entry_point() || self.is_undeclared())
             {
@@ -235,7 +242,7 @@ impl<'d> Describer<'d> {
             return Part::Note(vec![Span::text("Its diff is below.")]);
         }
         let Some(file) = file else { return Part::Note(vec![Span::text("Read it in Git.")]) };
-        let file = self.masker.map_or_else(|| file.clone(), |masker| masker.file(file));
+        let file = source_diffs::shown_file(&plan.effect.target, file, self.masker);
         let (path, label) = Default::default();
         Part::Field(FieldView {
             path,

@@ -246,7 +246,7 @@ pub(super) fn unexplained<'e>(
             hunks.iter().copied().partition(|hunk| match reading {
                 // Of several hunks, one may set a value that nothing reads.
                 Reading::Cause => {
-                    values.take_fields(hunk) || hunks.len() == 1 || !values.lack_all_words_of(hunk)
+                    values.take_fields(hunk) || hunks.len() == 1 || !values.leave_out(hunk)
                 }
                 Reading::AsWritten | Reading::Partial => {
                     let is_only_edit = files.len() == 1 && hunks.len() == 1;
@@ -279,7 +279,7 @@ fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, R
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)
-            && values.share_a_word_with(&edit.diff.lines)
+            && values.reflect(&edit.diff.lines)
             && !values.lack_object_of(&edit.diff.lines));
     let mut unrendered = [Reading::OnlyText, Reading::Partial, Reading::ModuleCode].into_iter();
     let otherwise = if is_cause { Reading::Cause } else { edit.reading };

@@ -35,7 +35,6 @@ use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
 use countersign_core::document::source_edit::SourceEdit;
-use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_project::custody::masked::Masker;
 
 use self::edits::{Edit, ShownEdits};
@@ -197,13 +196,10 @@ impl<'c> ChangeReview<'c> {
 /// Edits that no target binds have a plan in every environment, and may be those of a base that a
 /// target builds. Their objects are told once, and a note says that no build has them.
 fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
-    let is_of_files = |plan: &PlanChanges<'_>| {
-        plan.page.plan.effect.target.is_edits()
-            && plan.page.plan.proposal.target.as_str() == OTHER_FILES_TARGET
-    };
     let mut built = HashSet::new();
-    if plans.iter().any(is_of_files) {
-        for object in plans.iter().filter(|plan| !is_of_files(plan)).flat_map(|plan| &plan.objects)
+    if plans.iter().any(PlanChanges::is_as_written) {
+        for object in
+            plans.iter().filter(|plan| !plan.is_as_written()).flat_map(|plan| &plan.objects)
         {
             built.insert((object.id.clone(), object.description.clone()));
             // A base often leaves the namespace to its overlays.
@@ -213,7 +209,7 @@ fn drop_repeated_edits(plans: &mut [PlanChanges<'_>]) {
     let mut told = HashSet::new();
     for plan in plans.iter_mut().filter(|plan| plan.page.plan.effect.target.is_edits()) {
         let target = &plan.page.plan.proposal.target;
-        let is_of_files = is_of_files(plan);
+        let is_of_files = plan.is_as_written();
         plan.objects.retain(|object| {
             let is_built =
                 is_of_files && built.contains(&(object.id.clone(), object.description.clone()));

@@ -239,6 +239,15 @@ impl Description {
         self == other || (are_routine && !self.parts.is_empty() && self.parts == other.parts)
     }
 
+    /// Whether the two are equally dangerous updates of the same fields, whoever uses their objects.
+    pub(super) fn is_same_danger(&self, other: &Self) -> bool {
+        [self, other].iter().all(|side| side.verb == Verb::Update)
+            && self.risk.is_dangerous()
+            && self.risk == other.risk
+            && self.fields().next().is_some()
+            && self.fields().eq(other.fields())
+    }
+
     /// Whether there is nothing to say about it.
     pub(crate) fn is_silent(&self) -> bool {
         let is_plain =

@@ -7,7 +7,7 @@ use countersign_manifest::document::json::text;
 use countersign_plan::diff::Side;
 
 use super::edits::Edit;
-use super::object::{Mark, ObjectChange, Part};
+use super::object::{Description, Mark, ObjectChange, Part};
 use super::places::PlanSet;
 use super::plan_changes::PlanChanges;
 use super::row_values::only_replacement;
@@ -302,7 +302,8 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
         let is_alike = |other: &Entry<'_>| {
             (&other.plans, &other.first.story) == (&entry.plans, &object.story)
                 && other.first.renamed_to.is_none()
-                && other.first.description.is_same_edit(&object.description)
+                && (other.first.description.is_same_edit(&object.description)
+                    || other.first.description.is_same_danger(&object.description))
         };
         told.extend(
             entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),
@@ -345,13 +346,24 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
     Some(Opening { action, brief_action, plans: entry.plans.clone(), told })
 }
 
-/// Names the only field that changes, if it is short.
-fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
-    let fields: Vec<&FieldView> = object.description.fields().collect();
-    let [field] = fields.as_slice() else { return None };
-    if object.description.parts.iter().any(|part| matches!(part, Part::Counted(_))) {
-        return None;
+/// The field that stops all pods, or else the only one that changes.
+fn main_field(description: &Description) -> Option<&FieldView> {
+    let fields = Vec::from_iter(description.fields());
+    let stop = fields
+        .iter()
+        .copied()
+        .find(|field| field.label == "replicas" && field.after.as_deref() == Some("0"));
+    if stop.is_some() && description.risk.class == Class::Outage {
+        return stop;
     }
+    let [field] = fields.as_slice() else { return None };
+    let has_more = description.parts.iter().any(|part| matches!(part, Part::Counted(_)));
+    (!has_more).then_some(*field)
+}
+
+/// Names the main field that changes, if it is short.
+fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
+    let field = main_field(&object.description)?;
     let label = short_label(&field.label)?;
     let around = |verb: &str, preposition: &str| {
         [vec![Span::text(verb), Span::name(label), Span::text(preposition)], name.clone()].concat()

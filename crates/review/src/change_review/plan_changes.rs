@@ -1,6 +1,7 @@
 //! Takes from one plan all that the review of a change tells.
 
 use countersign_core::document::ids::ResourceId;
+use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_manifest::document::effect::{Class, Effect, Flag};
 use countersign_manifest::parallel;
 use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE};
@@ -114,6 +115,12 @@ impl<'p> PlanChanges<'p> {
             plan.mask(masker);
         }
         plan
+    }
+
+    /// Whether its objects are read from files without a build, and so may not be deployed.
+    pub(super) fn is_as_written(&self) -> bool {
+        let plan = self.page.plan;
+        plan.effect.target.is_edits() && plan.proposal.target.as_str() == OTHER_FILES_TARGET
     }
 
     /// Without a project or an application, `default` only stands in for the namespace that is used.

@@ -223,6 +223,7 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     let description = &mut old.description;
     let notes = description.parts.drain(..).chain(new.description.parts);
     parts.extend(notes.filter(|part| !matches!(part, Part::Field(_))));
+    parts.dedup_by(|next, part| matches!(part, Part::Note(_)) && next == part);
     description.parts = parts;
     if let Some(stem) = stem {
         description.mark = Mark::Update;

@@ -12,7 +12,7 @@ use crate::excerpt::comparable_part;
 use crate::text_diff::{DiffLine, texts_on};
 
 /// A value that comes or goes, with the name of its field. An item of a list has no name.
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct Assignment {
     is_new: bool,
     name: String,
@@ -128,14 +128,31 @@ impl RowValues {
         *self.assignments.entry(assignment.comparable()).or_default() += 1;
     }
 
-    /// Whether a word that a diff adds or removes is in the rows.
-    pub(super) fn share_a_word_with(&self, lines: &[DiffLine]) -> bool {
-        changed_words(lines).iter().any(|word| self.words.contains(*word))
+    /// Whether the rows have a word that a diff adds or removes, and all the values that it replaces.
+    pub(super) fn reflect(&self, lines: &[DiffLine]) -> bool {
+        let replaced = replaced_values(lines);
+        let mut shared = changed_words(lines).into_iter().filter(|word| self.words.contains(*word));
+        shared.any(|word| !replaced.is_empty() || !is_common(word))
+            && replaced.iter().all(|line| self.have_value(line))
     }
 
-    /// Whether a diff adds or removes words, and none of them is in the rows.
-    pub(super) fn lack_all_words_of(&self, lines: &[DiffLine]) -> bool {
-        !changed_words(lines).is_empty() && !self.share_a_word_with(lines)
+    /// Whether a diff adds or removes words, and the rows do not reflect that.
+    pub(super) fn leave_out(&self, lines: &[DiffLine]) -> bool {
+        !changed_words(lines).is_empty() && !self.reflect(lines)
+    }
+
+    /// A build may give a value another name, or put it into a longer text.
+    fn have_value(&self, line: &Assignment) -> bool {
+        if self.assignments.contains_key(line) {
+            return true;
+        }
+        let mut fields = self.assignments.keys().filter(|field| field.is_new == line.is_new);
+        if is_common(&line.value) {
+            let tag = format!(":{}", line.value);
+            return line.name.to_lowercase().ends_with("tag")
+                && fields.any(|field| field.value.ends_with(&tag));
+        }
+        fields.any(|field| field.value.contains(&line.value))
     }
 
     /// Whether a diff replaces one value, and the rows have both as the tags of images.
@@ -219,6 +236,24 @@ fn kind_and_name<'t>(lines: &[&'t str]) -> [&'t str; 2] {
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())
+}
+
+/// Whether some row may have this word by chance.
+fn is_common(word: &str) -> bool {
+    matches!(word, "true" | "false") || word.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// The old and new scalars of the fields that both sides of a diff set, where they differ.
+fn replaced_values(lines: &[DiffLine]) -> Vec<Assignment> {
+    let all: HashSet<Assignment> = assignments(lines, ':').into_iter().collect();
+    let names: HashSet<_> = all.iter().map(|line| (line.is_new, &line.name)).collect();
+    let replaced = all.iter().filter(|line| {
+        !line.name.is_empty()
+            && !line.value.starts_with(['{', '['])
+            && names.contains(&(!line.is_new, &line.name))
+            && !all.contains(&Assignment::new(!line.is_new, &line.name, &line.value))
+    });
+    replaced.cloned().map(Assignment::comparable).collect()
 }
 
 /// Each with whether it is new.

@@ -3,6 +3,7 @@
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP, OUTPUT, TARGET};
 use countersign_manifest::hook;
+use countersign_policy::cost::Cost;
 
 use super::ChangeContext;
 use super::object::{Mark, ObjectChange, Part};
@@ -15,13 +16,14 @@ use crate::verb::Verb;
 /// What is counted, in this order.
 const COUNTED: [&str; 6] = ["import", "add", "change", "move", "destroy", "forget"];
 
-/// The cost or capacity of all plans together.
+/// The cost or capacity of all plans together. What no build shows has a sum of its own.
 pub(super) fn cost(
     plans: &[PlanChanges<'_>],
     places: &Places,
     context: ChangeContext<'_>,
 ) -> Vec<Placed<Part>> {
-    let mut costs = Vec::new();
+    let mut built = Vec::new();
+    let mut as_written = Vec::new();
     for (position, plan) in plans.iter().enumerate() {
         let effect = &plan.page.plan.effect;
         let Some(cost) = plan.page.verdict.and_then(|verdict| verdict.cost.as_ref()) else {
@@ -37,31 +39,41 @@ pub(super) fn cost(
             && !(plan.lacks_old_side && plan.page.draft.is_some())
             && cost::differs(cost)
         {
+            let costs = if plan.is_as_written() { &mut as_written } else { &mut built };
             costs.push((position, cost));
         }
     }
+    let mut notes = sum_costs(&built, None, places);
+    notes.extend(sum_costs(&as_written, Some(" No build shows that."), places));
+    notes
+}
+
+/// Each cost comes with the position of its plan.
+fn sum_costs(costs: &[(usize, &Cost)], caveat: Option<&str>, places: &Places) -> Vec<Placed<Part>> {
     let total = cost::sum(costs.iter().map(|(_, cost)| *cost));
     if !cost::differs(&total) {
         return Vec::new();
     }
     let places = places.unless_all(&PlanSet::from_iter(costs.iter().map(|(plan, _)| *plan)));
-    let lines = cost::lines(&total).into_iter();
+    let lines = cost::lines(&total).into_iter().map(|mut line| {
+        line.extend(caveat.map(Span::text));
+        line
+    });
     lines.map(|line| Placed { item: Part::Note(line), places: places.clone() }).collect()
 }
 
 /// `Plan: 3 to add, 3 to destroy. Policies pass.`
 pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Option<Line> {
     let objects = || plans.iter().flat_map(counted_objects);
-    let mut counts = Vec::new();
-    for word in COUNTED {
-        if let count @ 1.. = objects().filter(|object| counts_as(object).contains(&word)).count() {
-            counts.push(format!("{count} to {word}"));
+    let (as_written, built): (Vec<_>, Vec<_>) = plans.iter().partition(|plan| plan.is_as_written());
+    let mut text = match (count_actions(&built), count_actions(&as_written)) {
+        (None, None) => return None,
+        (Some(built), None) => format!("Plan: {built}."),
+        (None, Some(as_written)) => format!("Plan: {as_written}, which no build shows."),
+        (Some(built), Some(as_written)) => {
+            format!("Plan: {built}. Perhaps also {as_written}, which no build shows.")
         }
-    }
-    if counts.is_empty() {
-        return None;
-    }
-    let mut text = format!("Plan: {}.", counts.join(", "));
+    };
     if plans.iter().all(|plan| plan.page.verdict.is_some_and(|verdict| verdict.passes())) {
         let has_gaps = context.gap_summary.is_some()
             || plans.iter().any(|plan| {
@@ -80,6 +92,19 @@ pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Opt
         count => text.push_str(&format!(" No risk rule knows {count} changes.")),
     }
     Some(vec![Span::text(text)])
+}
+
+/// `3 to add, 3 to destroy`
+fn count_actions(plans: &[&PlanChanges<'_>]) -> Option<String> {
+    let objects = Vec::from_iter(plans.iter().copied().flat_map(counted_objects));
+    let mut counts = Vec::new();
+    for word in COUNTED {
+        let count = objects.iter().filter(|object| counts_as(object).contains(&word)).count();
+        if count > 0 {
+            counts.push(format!("{count} to {word}"));
+        }
+    }
+    (!counts.is_empty()).then(|| counts.join(", "))
 }
 
 /// A draft does not count what may only seem new.

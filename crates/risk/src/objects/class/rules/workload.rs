@@ -208,6 +208,9 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
         // To list the Rollouts of a cluster, planning would need another permission.
         let says = if context.has_server_preview() {
             ROLLOUTS_UNREAD
+        } else if number(context.before(), "/spec/replicas").unwrap_or(1) > 0 {
+            // The rule for replicas says that all its pods stop.
+            ""
         } else {
             "has no replicas, but an autoscaler or a Rollout may run its pods"
         };
