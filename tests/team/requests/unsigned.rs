@@ -199,3 +199,40 @@ fn a_deleted_binding_of_a_cloud_role_needs_people_at_any_class() {
     );
     team.says("rm manifests/sync.yaml; check", 11, "takes a permission away");
 }
+
+#[test]
+fn an_overridden_edit_is_not_told_as_a_fact() {
+    let team = with_sign_from("prod staging");
+    rewrite_rules(
+        &team,
+        "echo 'replicas: [{name: api, count: 3}]' | tee -a {overlay,staging}/kustomization.yaml",
+    );
+    team.run("sed -i s/w1/w2/ overlay/kustomization.yaml; sed -i 's/replicas: 2/replicas: 0/' base/api.yaml; check");
+    team.says("cat ../comment", 0, "because the edit of `base/api.yaml` changes no object");
+    team.says("cat ../comment", 0, "Plan: 1 to change. Perhaps also 1 to change, which no build");
+}
+
+#[test]
+fn the_verdict_calls_a_deletion_by_its_name() {
+    let team = with_sign_from("prod staging");
+    team.run("sed -i 's/api.yaml, //' base/kustomization.yaml; check");
+    team.says("grep because ../comment", 0, "deletion of Deployment `shop/api`");
+}
+
+#[test]
+fn a_key_that_a_sealed_secret_lacks_needs_people() {
+    const SEALED: &str = "{apiVersion: bitnami.com/v1alpha1, kind: SealedSecret, metadata: {name: mail, namespace: shop}, spec: {encryptedData: {host: AgA, port: AgB}}}";
+    const ENV: &str =
+        "        env: [{name: A, valueFrom: {secretKeyRef: {name: mail, key: host}}}]\n";
+    let team = with_sign_from("prod staging");
+    team.ok("branch cart");
+    team.write("manifests/mail.yaml", SEALED);
+    team.write("manifests/cart.yaml", &(deployment("cart") + ENV));
+    team.ok("merge; branch known; sed -i s/host/port/ manifests/cart.yaml; check");
+    team.says(
+        "branch absent; sed -i s/host/url/ manifests/cart.yaml; check",
+        11,
+        "their SealedSecret lacks",
+    );
+    team.says("cat ../comment", 0, "needs the key url");
+}

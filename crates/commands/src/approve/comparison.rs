@@ -182,7 +182,7 @@ fn compare_objects(signed: Option<&ObjectChange>, current: Option<&ObjectChange>
         details.push(format!("its class is now {}, and was {}", current.class, signed.class));
     }
     let new_flags = current.flags.difference(&signed.flags);
-    details.extend(new_flags.map(|flag| format!("now has the flag {flag}")));
+    details.extend(new_flags.map(|flag| format!("its change now has the flag {flag}")));
     if !signed.after.is_null() && !current.after.is_null() {
         // What other merges have changed is on both sides, and is not this pull request's doing.
         let by_others = diff::fields(&signed.before, &current.before);

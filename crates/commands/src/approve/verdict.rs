@@ -9,7 +9,8 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
 use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
-use countersign_manifest::document::effect::{Change, Class};
+use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
+use countersign_manifest::document::effect::{Change, Class, Effect};
 use countersign_manifest::hook::is_made_anew;
 use countersign_manifest::object::display_id;
 use countersign_plan::Plan;
@@ -194,13 +195,41 @@ fn waiting_plan(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<Wait
 fn reason_of(checks: &OfflineChecks, facts: &RequestFacts<'_>) -> Option<Reason> {
     let environments = checks.plan().environments().into_iter();
     let reasons = environments.map(|environment| {
-        let (kind, text) = danger(checks, environment, facts)
-            .unwrap_or_else(|| lack_of_exemption(checks.plan(), environment, facts));
+        let (kind, text) = cause_in(checks, environment, facts);
         let is_of_files = checks.plan().document().effect.target.is_edits();
         let kind = if is_of_files { kind.min(ReasonKind::OutsideTargets) } else { kind };
         Reason { kind, is_in_production: is_production(environment), text }
     });
     reasons.max()
+}
+
+fn cause_in(
+    checks: &OfflineChecks,
+    environment: &Label,
+    facts: &RequestFacts<'_>,
+) -> (ReasonKind, String) {
+    let plan = checks.plan();
+    let is_as_written = plan.document().proposal.target.as_str() == OTHER_FILES_TARGET;
+    let outage = match danger(checks, environment, facts) {
+        Some((ReasonKind::Outage, outage)) if is_as_written => outage,
+        Some(danger) => return danger,
+        None => return lack_of_exemption(plan, environment, facts),
+    };
+    // No build has this outage, and the edit would need people without it. It may still raise their number.
+    let roles = checks.quorum().into_iter().flat_map(|quorum| &quorum.required);
+    let needs_several = roles.map(|role| role.count).sum::<u32>() > 1;
+    match lack_of_exemption(plan, environment, facts) {
+        (kind @ (ReasonKind::NotedByCheck | ReasonKind::UnexplainedFile), text) => {
+            (kind, if needs_several { format!("{text}; {outage}") } else { text })
+        }
+        _ => (ReasonKind::Outage, outage),
+    }
+}
+
+/// `deletion of Service shop/web`
+fn name_change(change: &Change, effect: &Effect) -> String {
+    let noun = if change.after.is_null() { "deletion" } else { "change" };
+    format!("{noun} of {}", display_id(&subject_of(change, effect)))
 }
 
 fn waiting_rule(rule: &Standing, facts: &RequestFacts<'_>) -> Option<WaitingPart> {
@@ -275,17 +304,15 @@ fn danger(
         .min_by_key(|denial| (denial.rule != AcceptableRule::WillNotApply, denial.rule))
     {
         let denied = effect.changes.iter().find(|change| change.id.to_string() == *object);
-        let what = denied.map_or("it".to_owned(), |change| {
-            format!("its change of {}", display_id(&subject_of(change, effect)))
-        });
+        let what =
+            denied.map_or("it".to_owned(), |change| format!("its {}", name_change(change, effect)));
         return Some((ReasonKind::Denial, format!("policy {rule} denies {what}{place}")));
     }
     let lets_outages_pass = facts.trusted.config.sign_from(environment) > Some(Class::Outage);
     if !lets_outages_pass
         && let Some(change) = effect.changes.iter().find(|change| has_class(change, Class::Outage))
     {
-        let name = display_id(&subject_of(change, effect));
-        let text = format!("the change of {name} may cause an outage{place}");
+        let text = format!("the {} may cause an outage{place}", name_change(change, effect));
         return Some((ReasonKind::Outage, text));
     }
     let raise = checks.verdict()?.require_approval.first()?;
