@@ -38,10 +38,14 @@ pub(super) fn run(
         session.warn(&format!("Whether every merge is applied is not known: {cause}"));
         Vec::new()
     });
-    // A target with such a merge has its next step in that list.
-    let needs_advice = |report: &TargetReport| {
-        let name = format!("{}/{}", report.environment, report.target);
-        !report.items.is_empty() && unapplied.iter().all(|plan| plan.target != name)
+    // The merged plan of a module or a stack has all of it, so that list has the only next step.
+    let config = session.trusted(false)?.config;
+    let needs_advice = |TargetReport { environment, target, items, .. }: &TargetReport| {
+        let is_planned_whole =
+            config.target(environment, target).is_ok_and(|target| target.runs_code());
+        let is_listed =
+            unapplied.iter().any(|plan| plan.target == format!("{environment}/{target}"));
+        !(items.is_empty() || (is_planned_whole && is_listed))
     };
     if !session.json() && !args.plan && targets.iter().any(needs_advice) {
         session.note("To restore what was applied, run `countersign drift --plan`. To keep a change, plan and apply it.");
