@@ -70,13 +70,15 @@ pub enum NeedsSignature {
     )]
     DependsOnCluster(String),
     /// Nobody can tell what the new values of a secret do.
-    #[error("{0} changes, and every change of a secret is signed, since the check sees no values")]
+    #[error(
+        "{0} is part of the change, and secrets are always signed, since the check sees no values"
+    )]
     Secret(String),
     /// An alarm was dropped on a sign, and not on proof.
     #[error("the manifests cannot prove that the change of {0} is harmless ({1})")]
     Unconfirmed(String, String),
     /// Its controller acts with its own permissions.
-    #[error("{0} is new, and the manifests do not show what its controller will do for it")]
+    #[error("{0} is new, and no rule confirms that what its controller will do is harmless")]
     NewCustomResource(String),
     /// No rule knows what a change does.
     #[error("the effect of {0} is not fully known")]

@@ -94,7 +94,7 @@ fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
         (
             "kind",
             "echo '{apiVersion: example.com/v1, kind: Wipe, metadata: {name: all, namespace: shop}}' > manifests/new.yaml",
-            "in prod, Wipe.example.com shop/all is new, and the manifests do not show what its controller will do for it",
+            "in prod, Wipe.example.com shop/all is new, and no rule confirms that what its controller will do is harmless",
         ),
         (
             "open",
