@@ -70,6 +70,18 @@ a_slow_rollout_holds_the_next_target_until_it_is_ready_as_signed() {
   says "No merged plan is left"
 }
 
+a_ready_rollout_names_the_later_merge_that_cannot_be_read() {
+  team_with_cluster
+  kubectl create namespace canary
+  rules order add_canary
+  merge_rollout 2 sign tag-2
+  finish_rollout
+  as alice && branch main && echo 'spec: [' >>canary/web.yaml && push
+  exits 22 job "$MERGE"
+  says "cannot tell whether later merges" "prod/canary: web.yaml: line 9"
+  same "$(value_of_c)" ""
+}
+
 a_correction_of_a_rollout_lets_nothing_after_it_go_on() {
   team_with_cluster
   kubectl create namespace canary

@@ -67,6 +67,9 @@ impl MergeJob<'_> {
         if let Some(Err(why)) = readiness {
             error = error.because(why.message()).hint(IF_READY_LATER);
         }
+        if let Err(why) = supersession {
+            error = error.because(why.message()).because_all(why.causes());
+        }
         let failed = TargetOutcome {
             can_be_retried: may_become_ready,
             is_made_by_job: signed.examined.made_from().is_some(),
