@@ -1,5 +1,5 @@
 //! Remembers what Git has said about objects that were named by their ids, which cannot change. The steps
-//! of one command read the same trees and files many times, and each read would start a process.
+//! of one command read the same commits, trees and files many times, and each read would start a process.
 
 use std::collections::HashMap;
 use std::sync::PoisonError;
@@ -16,8 +16,13 @@ const MAX_ANSWERS: usize = 128;
 pub(super) type Answers = HashMap<GitCommand, GitOutput>;
 
 impl Repository {
-    /// Runs a command that reads only trees and blobs by id, or repeats its answer. Commits' parents
-    /// do not qualify, because a shallow clone can get more of them.
+    /// As [`Self::run_or_recall`], for a command that follows the parents of commits. A shallow clone is
+    /// asked each time, because it can get more of them.
+    pub(super) fn walk_or_recall(&self, call: GitCommand) -> Result<GitOutput, GitError> {
+        if self.shallow { self.run(call) } else { self.run_or_recall(call) }
+    }
+
+    /// Runs a command that reads only objects that it names by id, or repeats its answer.
     pub(super) fn run_or_recall(&self, call: GitCommand) -> Result<GitOutput, GitError> {
         if let Some(answer) = self.answers.lock().unwrap_or_else(PoisonError::into_inner).get(&call)
         {

@@ -60,7 +60,7 @@ impl Repository {
     /// [`GitError`].
     pub fn merge_base(&self, a: &ObjectId, b: &ObjectId) -> Result<Option<ObjectId>, GitError> {
         let call = GitCommand::new("git merge-base", &["merge-base"]);
-        let answer = self.run(call.argument(a.as_str()).argument(b.as_str()))?;
+        let answer = self.walk_or_recall(call.argument(a.as_str()).argument(b.as_str()))?;
         if answer.code == Some(1) {
             return Ok(None);
         }

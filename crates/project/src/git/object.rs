@@ -150,7 +150,7 @@ impl Repository {
     /// [`GitError`].
     pub fn contains(&self, commit: &ObjectId) -> Result<bool, GitError> {
         let call = GitCommand::new("git cat-file", &["cat-file", "--batch-check=%(objecttype)"]);
-        let answer = self.run(call.stdin(format!("{commit}\n").into()))?;
+        let answer = self.run_or_recall(call.stdin(format!("{commit}\n").into()))?;
         Ok(answer.into_stdout()? == b"commit\n")
     }
 
@@ -163,7 +163,8 @@ impl Repository {
             return Ok(true);
         }
         let call = GitCommand::new("git merge-base", &["merge-base", "--is-ancestor"]);
-        let answer = self.run(call.argument(earlier.as_str()).argument(later.as_str()))?;
+        let answer =
+            self.walk_or_recall(call.argument(earlier.as_str()).argument(later.as_str()))?;
         match answer.code {
             Some(0) => Ok(true),
             Some(1) => Ok(false),

@@ -76,7 +76,9 @@ impl Repository {
             "git rev-parse",
             &["rev-parse", "--verify", "--quiet", "--end-of-options"],
         );
-        let answer = self.run(call.argument(format!("{revision}^{{commit}}")))?;
+        let call = call.argument(format!("{revision}^{{commit}}"));
+        let is_id = revision.len() == self.id_len && revision.parse::<ObjectId>().is_ok();
+        let answer = if is_id { self.run_or_recall(call)? } else { self.run(call)? };
         if answer.code == Some(1) && answer.stdout.is_empty() {
             return Ok(None);
         }

@@ -90,7 +90,7 @@ impl Repository {
         self.list_commits(&["--no-merges", &format!("{base}..{head}")])
     }
 
-    /// The commits that some arguments of `git rev-list` select, in its order.
+    /// The commits that some arguments of `git rev-list` select by their ids, in its order.
     pub(super) fn list_commits(&self, selection: &[&str]) -> Result<Vec<Commit>, GitError> {
         let format = "--format=%H %T %P%x00%ct%x00%an%x00%ae%x00%at%x00%cn%x00%ce";
         let arguments = [&["rev-list", "--no-commit-header", format], selection, &["--"]].concat();
@@ -110,7 +110,7 @@ impl Repository {
                 committer_address: fields.next()?.to_owned(),
             })
         };
-        let answer = self.run(call)?;
+        let answer = self.walk_or_recall(call)?;
         answer.parse(|bytes| {
             String::from_utf8_lossy(bytes).split_terminator('\n').map(parse).collect()
         })
@@ -161,7 +161,7 @@ impl Repository {
         let call = GitCommand::new("git diff-tree", &arguments).max_output(MAX_OUTPUT);
         let call = pathspecs.iter().fold(call, |call, pathspec| call.argument(pathspec));
         let input: String = commits.iter().map(line).collect();
-        let output = self.run(call.stdin(input.into_bytes()))?.into_stdout()?;
+        let output = self.walk_or_recall(call.stdin(input.into_bytes()))?.into_stdout()?;
         let mut parts = output.split(|byte| *byte == 0).peekable();
         let mut parse = |(commit, _): &(&ObjectId, _)| {
             parts.next().filter(|id| *id == commit.as_str().as_bytes())?;

@@ -148,10 +148,19 @@ fn a_shallow_clone_gets_all_of_one_branch_and_stays_shallow_elsewhere() {
         repository.fetch(&origin(), &spec, depth).unwrap();
         assert_eq!(count(&folder, "refs/countersign/ledger"), "5", "{name}");
         assert_eq!(count(&folder, "HEAD"), "1", "{name}");
+
+        // The short history is not remembered.
+        let head = repository.head().unwrap().unwrap();
+        assert_eq!(repository.commits(&head).unwrap().len(), 1);
+        git(&folder, &["fetch", "--unshallow"]);
+        assert_eq!(repository.commits(&head).unwrap().len(), 3);
     }
-    let folder = server.clone("full", &[]);
+    let folder = server.clone("full", &["--single-branch"]);
     let repository = Repository::open(&folder, server.git_environment()).unwrap();
+    let newest = parent.unwrap();
+    assert!(!repository.contains(&newest).unwrap());
     repository.fetch(&origin(), &spec, Depth::Missing).unwrap();
+    assert!(repository.contains(&newest).unwrap());
     assert!(!Repository::open(&folder, server.git_environment()).unwrap().is_shallow());
     assert_eq!(
         (count(&folder, "HEAD"), count(&folder, "refs/countersign/ledger")),
