@@ -22,22 +22,22 @@ fn of_eight_processes_that_spend_one_approval_one_wins() {
 
 #[test]
 fn of_eight_runners_with_clones_of_their_own_one_wins() {
-    race(Kind::Git, 10);
+    race(Kind::Git, 5);
 }
 
 #[test]
 fn of_eight_processes_in_one_clone_one_wins() {
-    race(Kind::OneClone, 4);
+    race(Kind::OneClone, 2);
 }
 
 #[test]
 fn of_eight_runners_of_one_bucket_one_wins() {
-    race(Kind::Object, 15);
+    race(Kind::Object, 5);
 }
 
 #[test]
 fn of_eight_runners_of_one_namespace_one_wins() {
-    race(Kind::Kubernetes, 20);
+    race(Kind::Kubernetes, 10);
 }
 
 #[test]

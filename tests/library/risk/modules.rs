@@ -10,6 +10,7 @@ use super::corpus::{Repository, Verdict, pairs};
 use crate::library::plan::stack::harness::{Trial, in_stacks};
 use crate::support::moto::Moto;
 use crate::support::trust::run;
+use crate::targets::opentofu::harness::path_with_quick_start;
 
 const PROVIDER: &str = r#"
 provider "aws" {
@@ -29,7 +30,10 @@ pub(super) fn providers() -> PathBuf {
 fn changes_to_modules_are_judged_as_labelled_and_as_in_stacks() {
     let (pairs, providers) = (pairs("opentofu"), providers().display().to_string());
     let moto = Moto::start();
-    let environment = moto.environment();
+    let scripts = tempfile::tempdir().unwrap();
+    let mut environment = moto.environment();
+    environment.retain(|(name, _)| name != "PATH");
+    environment.push(("PATH".into(), path_with_quick_start(&scripts.path().join("bin")).into()));
     let settings = format!("kind = 'opentofu'\nproviders = '{providers}'\nenvironment = ['AWS_*']");
     let repository = Repository::new(&settings);
     // All pairs share one root module, because the provider starts slowly.

@@ -26,9 +26,23 @@ terraform {
 provider \"shelf\" {}
 ";
 
-/// Half of a small run goes into certificates for the socket between the program and its providers.
-/// Countersign passes no such variable on, so a script sets it.
-const NO_PLUGIN_TLS: &str = "TF_DISABLE_PLUGIN_TLS";
+/// Most of a small run goes into garbage collection, and into certificates for the socket between the
+/// program and its providers. Countersign passes no such variable on, so a script sets them.
+const QUICK_START: [(&str, &str); 2] = [("GOGC", "800"), ("TF_DISABLE_PLUGIN_TLS", "1")];
+
+/// Writes those scripts into a new folder, and returns a `PATH` that begins with it.
+pub(crate) fn path_with_quick_start(folder: &Path) -> String {
+    std::fs::create_dir(folder).unwrap();
+    let variables = QUICK_START.map(|(name, value)| format!("{name}={value}")).join(" ");
+    for name in programs() {
+        let program = installed("env/bin").join(name);
+        write_script(
+            &folder.join(name),
+            &format!("{variables} exec '{}' \"$@\"", program.display()),
+        );
+    }
+    format!("{}:{}", folder.display(), std::env::var("PATH").unwrap())
+}
 
 /// Where tests/install put things.
 struct Installed {
@@ -86,12 +100,7 @@ impl World {
         std::fs::remove_dir_all(shop.path("shop/manifests")).unwrap();
         std::fs::create_dir(shop.path("shelf")).unwrap();
         shop.write("alice/.terraformrc", settings(&INSTALLED.mirror));
-        let bin = shop.path("bin");
-        std::fs::create_dir(&bin).unwrap();
-        let quick = format!("{NO_PLUGIN_TLS}=1 exec '{}' \"$@\"", INSTALLED.tofu.display());
-        write_script(&bin.join("tofu"), &quick);
-        let path = std::env::var("PATH").unwrap();
-        shop.exports("PATH", &format!("{}:{path}", bin.display()));
+        shop.exports("PATH", &path_with_quick_start(&shop.path("bin")));
         shop.exports("SHELF_ROOT", shop.path("shelf").to_str().unwrap());
         let world = Self { shop, program };
         // The one that is found first, where nothing else tells them apart.
@@ -111,11 +120,6 @@ impl World {
     /// The same with the provider for AWS, and what it needs to reach LocalStack.
     pub(super) fn of_aws(program: &'static str) -> Self {
         let world = Self::with_published_providers(program);
-        // The provider starts many times, and spends much of each start on garbage collection.
-        let tofu = world.shop.path("bin/tofu");
-        std::fs::remove_file(&tofu).unwrap();
-        let program = INSTALLED.tofu.display();
-        write_script(&tofu, &format!("GOGC=800 {NO_PLUGIN_TLS}=1 exec '{program}' \"$@\""));
         for (name, value) in [
             ("AWS_ENDPOINT_URL", localstack::address()),
             ("AWS_ACCESS_KEY_ID", localstack::ACCOUNT),
@@ -146,7 +150,7 @@ impl World {
         command.args(arguments).current_dir(self.shop.path("shop").join(folder));
         command.env_clear().env("PATH", std::env::var_os("PATH").unwrap());
         command.env("HOME", self.shop.path("alice")).env("SHELF_ROOT", self.shop.path("shelf"));
-        command.env("CHECKPOINT_DISABLE", "1").env(NO_PLUGIN_TLS, "1");
+        command.env("CHECKPOINT_DISABLE", "1").envs(QUICK_START);
         command.envs(
             self.shop
                 .exported()

@@ -66,7 +66,7 @@ def act(workflow, name, event, variables, secrets):
         path = os.pathsep.join([str(home / "shell"), os.environ["PATH"].split(os.pathsep, 1)[1]])
         environment = {"PATH": path, "HOME": folder, "ACT_DISABLE_VERSION_CHECK": "1", "DOCKER_HOST": f"unix://{folder}/none"}
         environment |= {"GIT_CONFIG_NOSYSTEM": "1", "CHECKPOINT_DISABLE": "1"}
-        environment |= {key: value for key, value in os.environ.items() if key.startswith(("GH_", "SSL_", "CURL_"))}
+        environment |= {key: value for key, value in os.environ.items() if key.startswith(("GH_", "GOGC", "SSL_", "CURL_"))}
         ended = subprocess.run(command, cwd=home / "work", env=environment, stdin=subprocess.DEVNULL, check=False)
         sys.stdout.buffer.write((home / "failed.log").read_bytes())
         return ended.returncode == 0

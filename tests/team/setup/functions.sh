@@ -4,6 +4,8 @@ set -Eeuo pipefail
 shopt -s inherit_errexit
 trap 'echo "failed at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND" >&2' ERR
 export GIT_CONFIG_NOSYSTEM=1 PYTHONDONTWRITEBYTECODE=1 CHECKPOINT_DISABLE=1
+# These shorten the start of programs in Go, which would collect garbage and read the system's certificates.
+export GOGC=800 SSL_CERT_DIR=/nonexistent
 
 fail() { echo "$(caller 1): $1" >&2 && exit 1; }
 same() { [ "$1" = "$2" ] || fail "'$1' is not '$2'"; }
@@ -36,7 +38,7 @@ person() {
   mkdir -p "$ROOT/$1/shop"
   mkdir -m 700 "$ROOT/$1/.ssh"
   ssh-keygen -q -t ed25519 -N '' -f "$ROOT/$1/.ssh/id_ed25519"
-  printf '[user]\nname = %s\nemail = %s@example.com\n[init]\ndefaultBranch = main\n' "$1" "$1" >"$ROOT/$1/.gitconfig"
+  printf '[user]\nname = %s\nemail = %s@example.com\n[init]\ndefaultBranch = main\n[maintenance]\nauto = false\n' "$1" "$1" >"$ROOT/$1/.gitconfig"
 }
 
 # fingerprint PERSON
@@ -86,6 +88,7 @@ protect() { bash "$HOME/.local/state/countersign/keys/shop/protect.sh"; }
 # A team of three on a bare repository, with a pipeline that is merged.
 team() {
   git init -q --bare -b main "$ROOT/remote.git"
+  git -C "$ROOT/remote.git" config receive.autogc false
   found "$ROOT/remote.git"
   countersign -q init
   enrol

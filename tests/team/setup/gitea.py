@@ -95,7 +95,8 @@ def serve(owner, *others):
     folder = STATE.with_suffix("")
     folder.mkdir()
     (folder / "app.ini").write_text(SETTINGS.format(folder=folder))
-    options = {"cwd": folder, "env": {"PATH": os.environ["PATH"], "HOME": str(folder), "USER": "git"}, "stdout": sys.stderr}
+    environment = {"PATH": os.environ["PATH"], "GOGC": os.environ["GOGC"], "HOME": str(folder), "USER": "git"}
+    options = {"cwd": folder, "env": environment, "stdout": sys.stderr}
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", "host"], check=True, **options)
     gitea = ["gitea", "--config", folder / "app.ini"]
     server = subprocess.Popen([*gitea, "web"], **options)

@@ -191,7 +191,7 @@ def large(page, folder):
     )
     frames.sort()
     began = time.monotonic()
-    page.fill(".filter", "-4999")
+    page.fill(".filter", "-0499")
     page.wait_for_function("() => document.querySelector('.found').textContent.startsWith('1 of ')")
     found = time.monotonic() - began
     print(json.dumps({"first": loads[0], "loaded": min(loads), "frame": round(frames[len(frames) // 2], 1),
