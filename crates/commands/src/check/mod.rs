@@ -47,8 +47,8 @@ const GIT_TIMEOUT: Duration = Duration::from_secs(120);
 pub struct PullRequestCheck {
     /// What the gate has found.
     pub found: RequestCheck,
-    /// The number of the pull request, if its plans are in its ref. Hints then name no directory.
-    pub number_with_ref: Option<u64>,
+    /// What `--pr` takes for the pull request, if its plans are in its ref. Hints then name no directory.
+    pub request_with_ref: Option<String>,
     /// Who must sign, and who has. Only the job of a pull request finds that out.
     pub briefing: Briefing,
     /// The folder of plans, as the user would type it.
@@ -86,7 +86,7 @@ pub fn check(
     let found = request::check(inputs, &mut Checkout::new(inputs, session))?;
     Ok(PullRequestCheck {
         found,
-        number_with_ref: None,
+        request_with_ref: None,
         briefing: Briefing::default(),
         plans_folder: plans_folder(session)?,
     })

@@ -182,7 +182,11 @@ impl RecordStore {
         };
         merged_records::unpack_unfinished(job.tree)?;
         let mut checked = check(job.inputs(RecordPlace::Ref(records)), session)?;
-        checked.number_with_ref = self.number().or(job.number);
+        checked.request_with_ref = match (self.number().or(job.number), job.branch) {
+            (Some(number), _) => Some(number.to_string()),
+            (None, Some(branch)) => Some(branch.to_owned()),
+            (None, None) => job.tree.branch()?,
+        };
         if planned.changes.is_some() {
             ensure_committed_plans_fit(&checked, &planned.names, job.tree)?;
         }

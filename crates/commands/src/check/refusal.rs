@@ -73,8 +73,8 @@ impl PullRequestCheck {
                     "try again after the freeze. If it cannot wait, commit a plan of it (`countersign plan --base BRANCH`), and approve that with `--emergency`",
                 )
             }
-            PlanObjection::Refused(refusal) if let Some(number) = self.number_with_ref => {
-                let error = explain_for_ref(refusal, number, &shown);
+            PlanObjection::Refused(refusal) if let Some(request) = &self.request_with_ref => {
+                let error = explain_for_ref(refusal, &shell_quote(request), &shown);
                 if has_uncounted_approval(plan) {
                     error.because(AUTHORS_DO_NOT_COUNT)
                 } else {
@@ -229,15 +229,15 @@ pub(crate) fn explain_rejections(rejections: &[Approval]) -> WorkflowError {
 }
 
 /// Nobody has a checkout with the plans of a ref, so the next step is about the pull request.
-fn explain_for_ref(refusal: &Refusal, number: u64, folder: &str) -> WorkflowError {
+fn explain_for_ref(refusal: &Refusal, request: &str, folder: &str) -> WorkflowError {
     let error = WorkflowError::from_error(refusal.code(), refusal).because_all(refusal.details());
     if matches!(refusal, Refusal::BelowQuorum(_)) {
-        error.hint(format!("an approver runs `countersign approve --pr {number}`"))
+        error.hint(format!("an approver runs `countersign approve --pr {request}`"))
     } else if matches!(refusal, Refusal::Stale { readable: true, .. }) {
         error.hint("have it planned again: run this check again, or for a root module the job `modules`")
             .hint(format!("if the branch has committed the plan, run `countersign plan --again {folder}`"))
     } else if refusal.awaits_approvals() || refusal.is_freeze() {
-        refusal.to_error(&format!("--pr {number}"))
+        refusal.to_error(&format!("--pr {request}"))
     } else {
         refusal.to_error(folder)
     }

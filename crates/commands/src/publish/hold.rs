@@ -75,7 +75,7 @@ impl Cause {
         let is_uncovered = matches!(check.judgement.mergeable(), Err(Objection::Uncovered));
         let until = end_of_freeze(&check).filter(|_| is_uncovered);
         let check = PullRequestCheck {
-            number_with_ref: None,
+            request_with_ref: None,
             briefing: Default::default(),
             found: check,
             plans_folder: "plans".into(),
