@@ -100,7 +100,8 @@ fn an_outer_directory_has_a_say_in_what_it_includes() {
     let by_dev = "sed -i s/one/two/ common/dev/b.yaml; cs plan --env dev; approve bob; cs verify --request --trusted ../base";
     let team = with_dev(&nested(), &files);
     team.says(by_dev, 11, "no plan of prod");
-    team.ok("cs plan --base main; approve bob; check; land");
+    team.says("cs plan --base main; approve carol; check", 11, "-prod-common: 0 of 1");
+    team.ok("approve bob; check; land");
 
     let excluded = nested().replace("\"common\"", "\"common\"\nexclude = [\"/dev/\"]");
     with_dev(&excluded, &files).ok(by_dev);
@@ -117,8 +118,9 @@ fn an_inner_directory_passes_only_its_own_objects_unsigned() {
     team.says(
         "branch two; sed -i s/one/two/ common/dev/b.yaml; check",
         11,
-        "prod has no `sign-from`",
+        "an approver runs `countersign approve --pr two`",
     );
+    team.says("cat ../comment", 0, "it changes prod, where every change is signed");
 }
 
 #[test]
@@ -131,5 +133,56 @@ fn policies_see_a_shared_manifest_in_the_namespace_of_each_environment() {
         let team = with_dev(&with_default_namespaces(), &files);
         let (code, text) = team.run("sed -i s/one/two/ common/b.yaml; check");
         assert!(code != 0 && text.contains("policies deny the plan: team.frozen"), "{text}");
+    }
+}
+
+const WEB: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: web, image: 'web:1', envFrom: [{configMapRef: {name: b}}]}]}
+";
+
+#[test]
+fn each_environment_judges_a_shared_manifest_among_its_own_objects() {
+    let files = [("common/dev/b.yaml", WITHOUT_NAMESPACE), ("common/dev/web.yaml", WEB)];
+    for config in [with_default_namespaces(), nested()] {
+        let team = Team::new(&config, &files);
+        rewrite_rules(
+            &team,
+            "cs trust quorum dev --require approver=1; cs trust quorum prod --from outage --require approver=2",
+        );
+        for (branch, edit) in [
+            ("used", "rm common/dev/b.yaml"),
+            (
+                "copied",
+                "cp common/dev/web.yaml .; sed -i 's/replicas: 2/replicas: 0/' common/dev/web.yaml",
+            ),
+            ("moved", "mv common/dev/web.yaml ."),
+        ] {
+            team.says(
+                &format!("branch {branch}; {edit}; cs plan; approve bob; check"),
+                11,
+                "-prod-common: 1 of 2",
+            );
+        }
+    }
+}
+
+#[test]
+fn an_outer_directory_has_a_say_in_hidden_and_encrypted_files() {
+    let paths = "[environments.prod]\npaths = [\"/manifests/\"]\n[environments.dev]\npaths = [\"/common/dev/\"]\n";
+    let team = with_dev(&(nested() + paths), &[("common/dev/b.yaml", WITHOUT_NAMESPACE)]);
+    for (branch, edit) in [
+        ("hidden", "sed 's/name: b/name: c/' common/dev/b.yaml > common/dev/.c.yaml"),
+        ("encrypted", r"printf '\0GITCRYPT\0one' > common/dev/c.yaml"),
+    ] {
+        let by_dev = "cs plan --env dev; approve bob; cs verify --request --trusted ../base";
+        team.says(&format!("branch {branch}; {edit}; {by_dev}"), 11, "no plan of prod");
+        team.says("cs plan --base main; approve bob; check", 0, "env prod");
     }
 }

@@ -82,6 +82,30 @@ a_ready_rollout_names_the_later_merge_that_cannot_be_read() {
   same "$(value_of_c)" ""
 }
 
+add_canary_with_same_source() { add_canary && sed -i 's/^source = "canary"/source = "manifests"/' countersign.toml; }
+
+targets_with_one_source_each_get_its_manifests() {
+  team_with_cluster
+  kubectl create namespace canary
+  rules order add_canary_with_same_source
+  as carol && branch both && edit c 1 && sed -i 's/, namespace: shop//' manifests/c.yaml && push
+  sign both
+  squash_of carol both
+  exits 0 job "$(tip main)"
+  same "$(value_of_c) $(kubectl -n canary get configmap c -o 'jsonpath={.data.value}')" "1 1"
+
+  # This manifest names the namespace of one of them.
+  change carol one a 2
+  sign one
+  squash_of carol one
+  exits 0 job "$(tip main)"
+  same "$(values)" "2 1"
+  as bob && branch main
+  exits 0 countersign status
+  says "No merged plan is left"
+  exits 0 countersign audit
+}
+
 a_correction_of_a_rollout_lets_nothing_after_it_go_on() {
   team_with_cluster
   kubectl create namespace canary

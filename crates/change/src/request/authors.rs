@@ -15,7 +15,7 @@ use countersign_verify::change::Change;
 use serde::Deserialize;
 
 use super::pushes::{Graph, Head, PushRecord, PushRecords, RequestId, read_record};
-use super::{ChangeSet, TargetName, owners};
+use super::{ChangeSet, TargetName, deployers, owners};
 
 /// Who edited which paths, in some commits.
 #[derive(Clone, Debug, Default)]
@@ -306,7 +306,10 @@ impl ChangeSet {
         let name = (proposal.environment, proposal.target);
         let files: BTreeSet<String> = effect.files.into_iter().map(|file| file.path).collect();
         let is_planned = |path: &&String| {
-            owners(config, path).iter().any(|owner| {
+            // The plan of an outer directory lists the files that it shares.
+            let targets =
+                if files.is_empty() { owners(config, path) } else { deployers(config, path) };
+            targets.iter().any(|owner| {
                 (owner.environment, owner.name) == (&name.0, &name.1)
                     && (files.is_empty() || files.contains(&owner.path))
             })

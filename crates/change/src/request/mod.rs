@@ -55,7 +55,7 @@ pub use new_entry_points::NewEntryPoint;
 pub use objects::{has_operations, is_planned_as, is_same_object, object_proposal};
 pub use open::{NumberedRequest, RemoteBranches, RequestBranch, request_number};
 pub use other_files::OTHER_FILES_TARGET;
-pub use owner::{Owner, deployers, owners};
+pub use owner::{Owner, deployers, may_plan, owners, required_planners};
 pub use path_states::ReadState;
 pub use plain_files::{ChangedFile, changes_nothing};
 pub use plan_records::is_document;

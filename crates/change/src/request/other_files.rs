@@ -11,7 +11,7 @@ use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::kustomization::first_document;
 use countersign_manifest::{object, secret_values};
 use countersign_plan::check::directory::{EditedObject, edited_objects};
-use countersign_project::config::{Config, DirectoryTarget, Edition};
+use countersign_project::config::{Config, Edition};
 use countersign_project::git::Difference;
 
 use super::sources::ChangedSource;
@@ -76,11 +76,6 @@ impl ChangeSet {
             }
         }
         let mut objects = readable_objects(&unbound, config);
-        for object in &mut objects {
-            if let Some(directory) = self.sharing_directory(object, environment, config) {
-                object.resource = directory.place(&object.resource);
-            }
-        }
         // Equal builds show that the object stays: what goes is a patch, or a copy that nothing uses.
         objects.retain(|object| !object.after.is_null() || !self.is_explained_by_build(object));
 
@@ -129,19 +124,6 @@ impl ChangeSet {
             }
         }
         names
-    }
-
-    /// The directory through which an environment gets an object of a shared file.
-    fn sharing_directory<'c>(
-        &self,
-        object: &EditedObject,
-        environment: &Label,
-        config: &'c Config,
-    ) -> Option<&'c DirectoryTarget> {
-        let sources = object.paths.iter().filter_map(|path| self.sources.get(path));
-        let (_, name) =
-            sources.flat_map(|source| &source.shared_by).find(|name| name.0 == *environment)?;
-        config.target(environment, name).ok()?.as_directory()
     }
 
     fn is_explained_by_build(&self, object: &EditedObject) -> bool {

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::object::{with_default_namespace, without_ignored_namespace};
 use countersign_plan::check::directory::{EditedObject, edited_objects};
-use countersign_project::config::{Config, DirectoryTarget, TargetPath};
+use countersign_project::config::{Config, DirectoryTarget, Target, TargetPath};
 use countersign_project::trusted::Trusted;
 use countersign_verify::rules::Need;
 
@@ -33,6 +35,18 @@ impl Owner<'_> {
         (self.environment.clone(), self.name.clone())
     }
 
+    /// Whether the object that a manifest names is in the target's scope.
+    fn deploys(&self, named: &ResourceRef, config: &Config) -> bool {
+        if let Some(directory) = self.directory {
+            return directory.covers(&directory.place(named).id());
+        }
+        let cluster = config.target(self.environment, self.name).ok().and_then(Target::as_cluster);
+        cluster.is_some_and(|cluster| {
+            let placed = with_default_namespace(named, cluster.default_namespace());
+            cluster.covers(&placed.unwrap_or_else(|| without_ignored_namespace(named)).id())
+        })
+    }
+
     fn includes_file(&self) -> bool {
         self.directory.is_none_or(|target| target.includes(&self.path, false))
     }
@@ -53,13 +67,14 @@ pub fn owners<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
     found
 }
 
-/// The targets whose deployers may read a file: its owners, and each outer directory that includes it.
-/// An outer cluster is none of them, because it gets only the files that it owns.
+/// The targets whose deployers may read a file: its owners, and each outer directory that does not
+/// `exclude` it, even if it is hidden. An outer cluster is none of them: it gets only the files that it owns.
 pub fn deployers<'c>(config: &'c Config, path: &str) -> Vec<Owner<'c>> {
     let mut found = enclosing_targets(config, path);
     let first = found.iter().map(Owner::rank).max();
     found.retain(|one| {
-        Some(one.rank()) == first || (one.directory.is_some() && one.includes_file())
+        Some(one.rank()) == first
+            || one.directory.is_some_and(|target| !target.exclude.matches(&one.path, false))
     });
     found
 }
@@ -94,51 +109,79 @@ pub(super) fn retain_in_scope(owners: &mut Vec<Owner<'_>>, edit: &FileChange) {
     }
 }
 
-/// The directories that share a file, if its edit needs more of their environments than one plan speaks for:
-/// by their `paths`, or because each deploys a manifest of it. Otherwise none.
+/// The targets that each need a plan for the edit of a file which several environments or clusters share:
+/// those that deploy one of its objects. Each then gets its own class and policies. If this is empty, the
+/// plan of one owner is enough.
+pub fn required_planners<'c>(config: &'c Config, file: &ChangedFile) -> Vec<Owner<'c>> {
+    let mut targets = deployers(config, &file.path);
+    let clusters = targets.iter().filter(|one| one.directory.is_none()).count();
+    if !config.sign_sources || (environments_of(&targets).len() < 2 && clusters < 2) {
+        return Vec::new();
+    }
+    let rank_of_owners = targets.iter().map(Owner::rank).max();
+    let mut objects = objects_of(file);
+    objects.retain(|object| object.resource.group() != edited_file::GROUP);
+    targets.retain(|target| match objects.as_slice() {
+        // The plan of a cluster stands for all its files that have no edited objects.
+        [] => target.directory.is_none(),
+        objects => objects.iter().any(|object| target.deploys(&object.resource, config)),
+    });
+    // Outer directories cannot take an owner's place. Its plan names the object that is out of its scope.
+    let has_owner = targets.iter().any(|one| Some(one.rank()) == rank_of_owners);
+    if has_owner { targets } else { Vec::new() }
+}
+
+/// Whether the plan of a target may hold the edit of a file.
+pub fn may_plan(config: &Config, target: &TargetName, file: &ChangedFile) -> bool {
+    let required = required_planners(config, file);
+    let planners = if required.is_empty() { owners(config, &file.path) } else { required };
+    planners.iter().any(|planner| planner.target() == *target)
+}
+
+/// The directories that share a file and deploy none of its edited objects, if their environments must sign
+/// it nevertheless: by their `paths`, or because a cluster has it too.
 pub(super) fn cosigning_directories(
     file: &ChangedFile,
     prefix: &str,
     rules: &Trusted,
 ) -> BTreeSet<TargetName> {
     let deployers = deployers(&rules.config, &file.path);
-    let environments = BTreeSet::from_iter(deployers.iter().map(|one| one.environment));
-    if environments.len() < 2 {
+    let mut concerned = environments_of(&deployers);
+    if concerned.len() < 2 {
         return BTreeSet::new();
     }
-    let Ok(edit) = file.masked() else { return BTreeSet::new() };
-
-    let mut concerned = BTreeSet::new();
-    if let Need::Quorums(by_paths) =
-        rules.for_verifier(prefix).need(&format!("{prefix}{}", file.path))
-    {
-        concerned.extend(environments.into_iter().filter(|name| by_paths.contains(name)));
-    }
-    let objects = edited_objects(std::slice::from_ref(&edit), &Clone::clone).unwrap_or_default();
     // The plan of a cluster knows nothing of a directory's scope, so it cannot vouch for any content.
     let has_cluster = deployers.iter().any(|one| one.directory.is_none());
-    for EditedObject { resource, .. } in &objects {
-        let is_object = resource.group() != edited_file::GROUP;
-        let deploys =
-            |target: &DirectoryTarget| is_object && target.covers(&target.place(resource).id());
-        let reached =
-            deployers.iter().filter(|one| has_cluster || one.directory.is_some_and(deploys));
-        concerned.extend(reached.map(|one| one.environment));
+    if !has_cluster || objects_of(file).is_empty() {
+        let need = rules.for_verifier(prefix).need(&format!("{prefix}{}", file.path));
+        concerned
+            .retain(|name| matches!(&need, Need::Quorums(by_paths) if by_paths.contains(name)));
     }
 
-    let mut planners = owners(&rules.config, &file.path);
-    let has_one_owner = planners.len() == 1;
-    retain_in_scope(&mut planners, &edit);
-    let speaks_for_all =
-        |owner: &Owner<'_>| concerned.iter().all(|name| *name == owner.environment);
-    if planners.iter().any(speaks_for_all) {
-        return BTreeSet::new();
+    let mut planners = required_planners(&rules.config, file);
+    if planners.is_empty() {
+        planners = owners(&rules.config, &file.path);
+        if planners.iter().any(|owner| concerned.iter().all(|name| *name == owner.environment)) {
+            return BTreeSet::new();
+        }
+        // Any of them may make the plan, so none is sure to have the text.
+        if planners.len() > 1 {
+            planners.clear();
+        }
     }
-    // The plan of an only owner has the whole text.
-    let has_text = |name| has_one_owner && planners.iter().any(|owner| owner.environment == name);
-    let others =
-        deployers.iter().filter(|one| one.directory.is_some() && !has_text(one.environment));
-    others.map(Owner::target).collect()
+    let without_text = &concerned - &environments_of(&planners);
+    let directories = deployers.iter().filter(|one| one.directory.is_some());
+    directories.filter(|one| without_text.contains(one.environment)).map(Owner::target).collect()
+}
+
+fn environments_of<'c>(targets: &[Owner<'c>]) -> BTreeSet<&'c Label> {
+    targets.iter().map(|target| target.environment).collect()
+}
+
+/// Empty if the edit cannot be read, and then no plan can hold it.
+fn objects_of(file: &ChangedFile) -> Vec<EditedObject> {
+    let Ok(edit) = file.masked() else { return Vec::new() };
+    edited_objects(&[edit], &Clone::clone).unwrap_or_default()
 }
 
 fn is_unreserved(path: &str) -> bool {

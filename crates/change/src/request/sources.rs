@@ -17,7 +17,7 @@ use countersign_verify::path_change::{PathChange, Version};
 use countersign_verify::records::PLAN_FILE;
 use countersign_verify::rules::{Need, Rules};
 
-use super::owner::cosigning_directories;
+use super::owner::{cosigning_directories, deployers};
 use super::plan_records::records_of_other_projects;
 use super::source_change::{EditStyle, SourceChange};
 use super::source_secrets::Secrecy;
@@ -203,8 +203,10 @@ impl ChangeSet {
                 environments.extend(by_paths);
             }
             if self.signed_as_sources.contains(&path) {
-                // No plan of those directories has its text.
-                environments.append(&mut folders);
+                // No plan of a directory has its text, and nothing tells whose objects it has.
+                folders.clear();
+                let targets = path.strip_prefix(&self.prefix).map(|path| deployers(config, path));
+                environments.extend(targets.iter().flatten().map(|one| one.environment.clone()));
             }
             for (environment, _) in &shared_by {
                 folders.remove(environment);

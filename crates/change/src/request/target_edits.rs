@@ -11,7 +11,7 @@ use countersign_project::config::{Config, Target};
 use countersign_render::will_not_apply::Origin;
 
 use super::new_entry_points::NewEntryPoint;
-use super::owner::{owners, retain_in_scope};
+use super::owner::{deployers, may_plan, owners, required_planners, retain_in_scope};
 use super::plain_files::{changes_no_object, ensure_content_change};
 use super::{ChangeSet, ChangedFile, RequestError, TargetName};
 
@@ -51,7 +51,7 @@ impl TargetEdits {
 
 impl ChangeSet {
     /// The edits of each `wanted` target that needs a plan. If several targets share a folder, a file
-    /// goes to the first wanted one that has its objects in scope.
+    /// goes to its [`required_planners`], or else to the first wanted owner that has its objects in scope.
     ///
     /// # Errors
     /// No plan can hold one of the edits.
@@ -104,23 +104,29 @@ impl ChangeSet {
             .files
             .iter()
             .filter(|file| !config.requests.exempt.matches(&file.path, false))
-            .map(|file| (file, owners(config, &file.path)))
-            .filter(|(_, owners)| owners.iter().any(|owner| wanted(&owner.target())))
+            .filter(|file| deployers(config, &file.path).iter().any(|one| wanted(&one.target())))
             .collect();
         // Masking parses both versions of each file.
-        let masked = parallel::map(&files, |(file, _)| file.masked());
+        let read = parallel::map(&files, |file| (file.masked(), required_planners(config, file)));
         let mut by_target: BTreeMap<TargetName, Vec<FileChange>> = BTreeMap::new();
-        for ((file, mut owners), edit) in files.into_iter().zip(masked) {
+        for (file, (edit, mut planners)) in files.into_iter().zip(read) {
+            let mut owners = owners(config, &file.path);
+            if !owners.iter().chain(&planners).any(|one| wanted(&one.target())) {
+                continue;
+            }
             self.ensure_plannable(file)?;
             let edit = edit?;
-            retain_in_scope(&mut owners, &edit);
-            let Some(owner) = owners.into_iter().find(|owner| wanted(&owner.target())) else {
-                continue;
-            };
             // A file that only stops being executable has no edit.
-            if edit.before != edit.after {
-                let edits = by_target.entry(owner.target()).or_default();
-                edits.push(FileChange { path: owner.path, ..edit });
+            if edit.before == edit.after {
+                continue;
+            }
+            if planners.is_empty() {
+                retain_in_scope(&mut owners, &edit);
+                planners.extend(owners.into_iter().find(|owner| wanted(&owner.target())));
+            }
+            for planner in planners.into_iter().filter(|one| wanted(&one.target())) {
+                let edits = by_target.entry(planner.target()).or_default();
+                edits.push(FileChange { path: planner.path, ..edit.clone() });
             }
         }
         Ok(by_target)
@@ -148,8 +154,7 @@ impl ChangeSet {
             return false;
         }
         let own = self.files.iter().filter(|file| {
-            owners(config, &file.path).iter().any(|owner| owner.target() == *name)
-                && !config.requests.exempt.matches(&file.path, false)
+            may_plan(config, name, file) && !config.requests.exempt.matches(&file.path, false)
         });
         let edits: Option<Vec<FileChange>> = own
             .map(|file| file.masked().ok().filter(|_| file.unplannable_reason.is_none()))

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{ChangeSet, ChangedFile, ReadState, RequestError, owners};
+use countersign_change::request::{
+    ChangeSet, ChangedFile, ReadState, RequestError, deployers, owners,
+};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::json::list;
@@ -33,8 +35,7 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
     let config = rules.config();
     let mut set_aside = SetAside::default();
     for file in std::mem::take(&mut changes.files) {
-        let owners = owners(config, &file.path);
-        if !owners.iter().any(|owner| rules.includes(owner.environment)) {
+        if !deployers(config, &file.path).iter().any(|target| rules.includes(target.environment)) {
             continue;
         }
         let path = format!("{}{}", changes.prefix, file.path);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{
-    ChangeSet, ChangedFile, ModuleChange, TextChange, is_plan_record, owners,
+    ChangeSet, ModuleChange, Owner, TextChange, is_plan_record, owners, required_planners,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::source_edit::SourceContent;
@@ -128,13 +128,22 @@ impl Coverage {
             let name = (environment.clone(), name.clone());
             layout_only.extend(changes.has_only_layout_edits(&name, config).then_some(name));
         }
-        // Such a file is among the sources, and people sign it there.
-        let is_layout_only = |file: &ChangedFile| {
-            let owners = owners(config, &file.path);
-            !owners.is_empty() && owners.iter().all(|owner| layout_only.contains(&owner.target()))
-        };
-        let files: Vec<_> = changes.files.iter().filter(|file| !is_layout_only(file)).collect();
-        let found = Self::of_files(&files, None, config, &plans);
+        let (mut files, mut required) = (Vec::new(), BTreeMap::new());
+        for file in &changes.files {
+            let planners = required_planners(config, file);
+            let needs_each = !planners.is_empty();
+            let targets = if needs_each { planners } else { owners(config, &file.path) };
+            let targets = BTreeSet::from_iter(targets.iter().map(Owner::target));
+            // Such a file is among the sources, and people sign it there.
+            if !targets.is_empty() && targets.is_subset(&layout_only) {
+                continue;
+            }
+            files.push(file);
+            if needs_each {
+                required.insert(file.path.as_str(), &targets - &layout_only);
+            }
+        }
+        let found = Self::of_files(&files, None, &required, config, &plans);
         for CoveredFile { path, plan } in &found.covered {
             let state = if plan.is_some() { PathState::Covered } else { PathState::Exempt };
             self.raise([&format!("{}{path}", changes.prefix)], state);
@@ -158,7 +167,8 @@ impl Coverage {
                 continue;
             }
             let own: Vec<_> = of_objects.iter().filter(|one| one.target() == *target).collect();
-            let found = Self::of_files(&Vec::from_iter(&built.files), Some(target), config, &own);
+            let files = Vec::from_iter(&built.files);
+            let found = Self::of_files(&files, Some(target), &BTreeMap::new(), config, &own);
             self.raise(&built.sources, found.worst());
             self.append(found);
         }

@@ -1,9 +1,10 @@
-//! Checks that each changed file of a target matches exactly one approved plan.
+//! Checks that each changed file of a target matches exactly one approved plan, or one of each target
+//! that shares it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{
-    ChangeSet, ChangedFile, ProposalMetadata, has_operations, object_proposal, owners,
+    ChangeSet, ChangedFile, ProposalMetadata, TargetName, has_operations, may_plan, object_proposal,
 };
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
@@ -64,6 +65,7 @@ pub struct Coverage {
 /// A plan in the pull request that may cover changed files.
 struct Candidate<'p> {
     name: &'p str,
+    target: TargetName,
     approved: bool,
     /// Its files, relative to the project.
     files: BTreeSet<String>,
@@ -75,9 +77,11 @@ struct Candidate<'p> {
 
 impl Coverage {
     /// `built` is the target that these files were rendered for, if they are not project files.
+    /// `required` has the targets that must each cover a shared file, by its path.
     pub(super) fn of_files(
         files: &[&ChangedFile],
         built: Option<&(Label, Label)>,
+        required: &BTreeMap<&str, BTreeSet<TargetName>>,
         config: &Config,
         plans: &[&OfferedPlan<'_>],
     ) -> Self {
@@ -124,13 +128,16 @@ impl Coverage {
                 found.covered.push(CoveredFile { path: named(file), plan: None });
                 continue;
             }
-            match find_covering_plan(file, &candidates) {
-                Ok(plan) => {
-                    let plan = Some(plan.to_owned());
-                    found.covered.push(CoveredFile { path: named(file), plan });
-                }
-                Err(uncovered) => {
-                    found.uncovered.push(UncoveredFile { path: named(file), ..uncovered });
+            let targets = required.get(file.path.as_str());
+            for target in targets.map_or(vec![None], |all| all.iter().map(Some).collect()) {
+                match find_covering_plan(file, target, &candidates) {
+                    Ok(plan) => {
+                        let plan = Some(plan.to_owned());
+                        found.covered.push(CoveredFile { path: named(file), plan });
+                    }
+                    Err(uncovered) => {
+                        found.uncovered.push(UncoveredFile { path: named(file), ..uncovered });
+                    }
                 }
             }
         }
@@ -179,15 +186,13 @@ fn candidate<'p>(
     if declared.folder().is_none() && !built {
         return None;
     }
-    let of_target = |path: &str| {
-        let mut owners = owners(config, path).into_iter();
-        built || owners.any(|owner| (owner.environment, owner.name) == (environment, target))
-    };
+    let target = (environment.clone(), target.clone());
+    let of_target = |file: &ChangedFile| built || may_plan(config, &target, file);
     if declared.as_directory().is_none() {
         // The plan's operations must equal those derived from the pull request's edits.
         let edited: Vec<&&ChangedFile> = changed
             .values()
-            .filter(|one| of_target(&one.path) && !is_listed(one, built, config))
+            .filter(|one| of_target(one) && !is_listed(one, built, config))
             .collect();
         let files: BTreeSet<String> = edited.iter().map(|one| one.path.clone()).collect();
         let edits: Option<Vec<FileChange>> = edited.iter().map(|one| one.masked().ok()).collect();
@@ -201,7 +206,14 @@ fn candidate<'p>(
                 has_operations(&asked.operations, operations.iter(), &tracking.forgets)
             });
         let differs = if same { None } else { files.first().cloned() };
-        return Some(Candidate { name, approved, files, differs, contested: BTreeMap::new() });
+        return Some(Candidate {
+            name,
+            target,
+            approved,
+            files,
+            differs,
+            contested: BTreeMap::new(),
+        });
     }
     // Only a plan of a directory can cover its files.
     document.effect.target.folder()?;
@@ -213,19 +225,27 @@ fn candidate<'p>(
             matches_plan(file, planned)
                 || (rebase::may_be_carried_over(document) && makes_same_edit(file, planned))
         };
-        changed.get(path.as_str()).is_some_and(fits) && of_target(path)
+        changed.get(path.as_str()).is_some_and(|file| fits(file) && of_target(file))
     };
     let differs = files.iter().find(|file| !as_planned(file)).map(|(path, _)| path.clone());
     let contested = match declared.as_directory().filter(|_| !built) {
         Some(plain) => unplanned_content::find(document, plain, config),
         None => BTreeMap::new(),
     };
-    Some(Candidate { name, approved, files: files.into_keys().collect(), differs, contested })
+    Some(Candidate {
+        name,
+        target,
+        approved,
+        files: files.into_keys().collect(),
+        differs,
+        contested,
+    })
 }
 
-/// The one approved plan that covers this change.
+/// The one approved plan that covers this change, of any target unless one is given.
 fn find_covering_plan<'p>(
     file: &ChangedFile,
+    target: Option<&TargetName>,
     candidates: &[Candidate<'p>],
 ) -> Result<&'p str, UncoveredFile> {
     let path = &file.path;
@@ -236,8 +256,9 @@ fn find_covering_plan<'p>(
     if let Some(because) = &file.unplannable_reason {
         return refuse(because.clone(), None, false);
     }
-    let about: Vec<&Candidate<'p>> =
+    let mut about: Vec<&Candidate<'p>> =
         candidates.iter().filter(|one| one.files.contains(path)).collect();
+    about.retain(|one| target.is_none_or(|target| one.target == *target));
     for plan in &about {
         if let Some(because) = plan.contested.get(path) {
             return refuse(because.clone(), Some(plan.name), false);
@@ -263,7 +284,10 @@ fn find_covering_plan<'p>(
             };
             refuse(because, Some(plan.name), false)
         }
-        ([], None, None) => refuse("no plan covers it".to_owned(), None, false),
+        ([], None, None) => {
+            let whose = target.map(|(environment, name)| format!(" of {environment}/{name}"));
+            refuse(format!("no plan{} covers it", whose.unwrap_or_default()), None, false)
+        }
     }
 }
 
