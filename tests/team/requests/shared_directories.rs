@@ -186,3 +186,14 @@ fn an_outer_directory_has_a_say_in_hidden_and_encrypted_files() {
         team.says("cs plan --base main; approve bob; check", 0, "env prod");
     }
 }
+
+#[test]
+fn a_shared_object_gets_a_namespace_in_a_new_file() {
+    for config in [with_default_namespaces(), nested()] {
+        let team = with_dev(&config, &[("common/dev/b.yaml", WITHOUT_NAMESPACE)]);
+        let edit = "sed -i 's/name: b/&, namespace: trial/' common/dev/b.yaml; cs plan";
+        team.says(edit, 1, "also move it to a new file");
+        let moved = "mv common/dev/b.yaml common/dev/own.yaml; cs plan; approve bob; check";
+        team.says(moved, 0, "- ConfigMap shop/b");
+    }
+}

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2329 # `exits` and `rules` call functions by their names.
-# What comes after a rollout that does not become ready, or after a module that has no plan.
+# What comes after a rollout that does not become ready, or after a module that has no plan; and
+# what targets get that share their manifests.
 
 # shellcheck source=/dev/null
 . "$TESTS/follow_ups.sh"
@@ -104,6 +105,25 @@ targets_with_one_source_each_get_its_manifests() {
   exits 0 countersign status
   says "No merged plan is left"
   exits 0 countersign audit
+}
+
+add_directory_of_dev() {
+  printf '\n[environments.dev.targets.files]\nkind = "directory"\npath = "manifests"\nnamespaces = ["trial"]\n' >>countersign.toml
+  countersign -q trust quorum dev --require approver=2
+}
+
+a_directory_signs_every_edit_that_it_shares_with_a_cluster() {
+  team_with_cluster
+  rules dev add_directory_of_dev
+  as carol && branch comment && echo '# A comment.' >>manifests/a.yaml && push
+  change carol value b 2
+  for name in comment value; do
+    sign $name
+    exits 11 check $name carol
+    says "1 of 2"
+    exits 0 approve alice $name
+    exits 0 check $name carol
+  done
 }
 
 a_correction_of_a_rollout_lets_nothing_after_it_go_on() {

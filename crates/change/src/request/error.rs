@@ -94,6 +94,18 @@ pub enum RequestError {
     /// Edits of a cluster's manifests that change no object.
     #[error("the edits change no object of the cluster")]
     NoObject,
+    /// The targets that share a file deploy different objects of its edit.
+    #[error(
+        "{path}: the edit concerns several targets, but {object} is outside the scope of {target}"
+    )]
+    MixedScopes {
+        /// Relative to the project.
+        path: String,
+        /// An edited object.
+        object: String,
+        /// The target that does not deploy it, as `ENVIRONMENT/TARGET`.
+        target: String,
+    },
     /// Secret values that cannot be kept out of the plan.
     #[error("{path} has secret values that cannot be kept out of the plan")]
     Secrets {
@@ -137,6 +149,9 @@ impl RequestError {
                 "keep plain manifests in `source`, and supply secret values through `[secrets]`"
             }
             Self::NoObject => "set `exempt-class-none` in `[requests]` to allow edits of comments",
+            Self::MixedScopes { .. } => {
+                "edit that object in a pull request of its own; to change its namespace, also move it to a new file"
+            }
             Self::File(_) | Self::NotSigned(_) => "",
             Self::NotRegularFile { .. } | Self::NotUtf8(_) => {
                 "revert that change, or add the path to `exempt` in `[requests]`"

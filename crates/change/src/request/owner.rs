@@ -6,13 +6,13 @@ use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
-use countersign_manifest::object::{with_default_namespace, without_ignored_namespace};
+use countersign_manifest::object::{display_id, with_default_namespace, without_ignored_namespace};
 use countersign_plan::check::directory::{EditedObject, edited_objects};
 use countersign_project::config::{Config, DirectoryTarget, Target, TargetPath};
 use countersign_project::trusted::Trusted;
 use countersign_verify::rules::Need;
 
-use super::{ChangedFile, TargetName};
+use super::{ChangedFile, RequestError, TargetName};
 
 /// A target that a file belongs to.
 #[derive(Clone, Debug)]
@@ -119,8 +119,7 @@ pub fn required_planners<'c>(config: &'c Config, file: &ChangedFile) -> Vec<Owne
         return Vec::new();
     }
     let rank_of_owners = targets.iter().map(Owner::rank).max();
-    let mut objects = objects_of(file);
-    objects.retain(|object| object.resource.group() != edited_file::GROUP);
+    let objects = objects_of(file);
     targets.retain(|target| match objects.as_slice() {
         // The plan of a cluster stands for all its files that have no edited objects.
         [] => target.directory.is_none(),
@@ -129,6 +128,24 @@ pub fn required_planners<'c>(config: &'c Config, file: &ChangedFile) -> Vec<Owne
     // Outer directories cannot take an owner's place. Its plan names the object that is out of its scope.
     let has_owner = targets.iter().any(|one| Some(one.rank()) == rank_of_owners);
     if has_owner { targets } else { Vec::new() }
+}
+
+/// A plan holds the whole edit of a file, so each of its planners needs all edited objects in scope.
+pub(super) fn ensure_same_objects(
+    planners: &[Owner<'_>],
+    file: &ChangedFile,
+    config: &Config,
+) -> Result<(), RequestError> {
+    for EditedObject { resource, .. } in objects_of(file) {
+        if let Some(other) = planners.iter().find(|one| !one.deploys(&resource, config)) {
+            return Err(RequestError::MixedScopes {
+                path: file.path.clone(),
+                object: display_id(&resource.id()),
+                target: format!("{}/{}", other.environment, other.name),
+            });
+        }
+    }
+    Ok(())
 }
 
 /// Whether the plan of a target may hold the edit of a file.
@@ -152,7 +169,7 @@ pub(super) fn cosigning_directories(
     }
     // The plan of a cluster knows nothing of a directory's scope, so it cannot vouch for any content.
     let has_cluster = deployers.iter().any(|one| one.directory.is_none());
-    if !has_cluster || objects_of(file).is_empty() {
+    if !has_cluster {
         let need = rules.for_verifier(prefix).need(&format!("{prefix}{}", file.path));
         concerned
             .retain(|name| matches!(&need, Need::Quorums(by_paths) if by_paths.contains(name)));
@@ -181,7 +198,9 @@ fn environments_of<'c>(targets: &[Owner<'c>]) -> BTreeSet<&'c Label> {
 /// Empty if the edit cannot be read, and then no plan can hold it.
 fn objects_of(file: &ChangedFile) -> Vec<EditedObject> {
     let Ok(edit) = file.masked() else { return Vec::new() };
-    edited_objects(&[edit], &Clone::clone).unwrap_or_default()
+    let mut objects = edited_objects(&[edit], &Clone::clone).unwrap_or_default();
+    objects.retain(|object| object.resource.group() != edited_file::GROUP);
+    objects
 }
 
 fn is_unreserved(path: &str) -> bool {

@@ -11,7 +11,9 @@ use countersign_project::config::{Config, Target};
 use countersign_render::will_not_apply::Origin;
 
 use super::new_entry_points::NewEntryPoint;
-use super::owner::{deployers, may_plan, owners, required_planners, retain_in_scope};
+use super::owner::{
+    deployers, ensure_same_objects, may_plan, owners, required_planners, retain_in_scope,
+};
 use super::plain_files::{changes_no_object, ensure_content_change};
 use super::{ChangeSet, ChangedFile, RequestError, TargetName};
 
@@ -124,7 +126,11 @@ impl ChangeSet {
                 retain_in_scope(&mut owners, &edit);
                 planners.extend(owners.into_iter().find(|owner| wanted(&owner.target())));
             }
-            for planner in planners.into_iter().filter(|one| wanted(&one.target())) {
+            planners.retain(|one| wanted(&one.target()));
+            if planners.len() > 1 {
+                ensure_same_objects(&planners, file, config)?;
+            }
+            for planner in planners {
                 let edits = by_target.entry(planner.target()).or_default();
                 edits.push(FileChange { path: planner.path, ..edit.clone() });
             }
