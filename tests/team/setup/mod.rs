@@ -115,6 +115,7 @@ scripts! {
         a_slow_rollout_holds_the_next_target_until_it_is_ready_as_signed,
         a_ready_rollout_names_the_later_merge_that_cannot_be_read,
         targets_with_one_source_each_get_its_manifests,
+        no_other_target_takes_the_manifests_of_a_cluster,
         a_directory_signs_every_edit_that_it_shares_with_a_cluster,
         a_correction_of_a_rollout_lets_nothing_after_it_go_on,
         a_module_that_is_merged_without_a_plan_is_listed_until_it_has_one,

@@ -107,6 +107,28 @@ targets_with_one_source_each_get_its_manifests() {
   exits 0 countersign audit
 }
 
+add_directory_of_prod() {
+  printf '\n[environments.prod.targets.all]\nkind = "directory"\npath = "manifests"\n' >>countersign.toml
+}
+
+no_other_target_takes_the_manifests_of_a_cluster() {
+  team_with_cluster
+  rules directory add_directory_of_prod
+  change carol one a 2
+  sign one
+  squash_of carol one
+  exits 0 job "$(tip main)"
+  same "$(values)" "2 1"
+
+  # It is the same without signed sources, where plans are committed.
+  kubectl create namespace canary
+  as alice && branch main && add_canary_with_same_source
+  sed -i -e '1i sign-sources = false' -e '/^records =/d' countersign.toml && push
+  branch both && edit c 1 && sed -i 's/, namespace: shop//' manifests/c.yaml
+  exits 0 countersign plan
+  says "PLAN both-all" "PLAN both-canary" "PLAN both-main"
+}
+
 add_directory_of_dev() {
   printf '\n[environments.dev.targets.files]\nkind = "directory"\npath = "manifests"\nnamespaces = ["trial"]\n' >>countersign.toml
   countersign -q trust quorum dev --require approver=2

@@ -109,25 +109,28 @@ pub(super) fn retain_in_scope(owners: &mut Vec<Owner<'_>>, edit: &FileChange) {
     }
 }
 
-/// The targets that each need a plan for the edit of a file which several environments or clusters share:
-/// those that deploy one of its objects. Each then gets its own class and policies. If this is empty, the
-/// plan of one owner is enough.
+/// The targets that each need a plan for the edit of a file which environments share, or a cluster and another
+/// owner: those that deploy one of its objects. Each then gets its own class and policies, and no cluster is
+/// left unapplied. If this is empty, the plan of one owner is enough.
 pub fn required_planners<'c>(config: &'c Config, file: &ChangedFile) -> Vec<Owner<'c>> {
     let mut targets = deployers(config, &file.path);
+    let rank_of_owners = targets.iter().map(Owner::rank).max();
+    let is_owner = |target: &Owner<'_>| Some(target.rank()) == rank_of_owners;
     let clusters = targets.iter().filter(|one| one.directory.is_none()).count();
-    if !config.sign_sources || (environments_of(&targets).len() < 2 && clusters < 2) {
+    let is_shared_source = clusters > 0 && targets.iter().filter(|one| is_owner(one)).count() > 1;
+    let each_signs_text =
+        config.sign_sources && (environments_of(&targets).len() > 1 || clusters > 1);
+    if !is_shared_source && !each_signs_text {
         return Vec::new();
     }
-    let rank_of_owners = targets.iter().map(Owner::rank).max();
     let objects = objects_of(file);
     targets.retain(|target| match objects.as_slice() {
         // The plan of a cluster stands for all its files that have no edited objects.
-        [] => target.directory.is_none(),
+        [] => each_signs_text && target.directory.is_none(),
         objects => objects.iter().any(|object| target.deploys(&object.resource, config)),
     });
     // Outer directories cannot take an owner's place. Its plan names the object that is out of its scope.
-    let has_owner = targets.iter().any(|one| Some(one.rank()) == rank_of_owners);
-    if has_owner { targets } else { Vec::new() }
+    if targets.iter().any(is_owner) { targets } else { Vec::new() }
 }
 
 /// A plan holds the whole edit of a file, so each of its planners needs all edited objects in scope.
