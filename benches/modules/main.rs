@@ -4,7 +4,8 @@
 //! Countersign's share, then the test provider's files. A wrapper script records OpenTofu's CPU
 //! time; the rest is Countersign's. Timings are not asserted. Needs `tests/install`.
 //! Last, `plan` with the AWS provider is compared with `init` and `plan` in a new clone; `-- --aws`
-//! measures only that. `-- --rounds N` defaults to 3.
+//! measures only that. Neither side hashes the provider, which `tests/install` puts behind a script.
+//! `-- --rounds N` defaults to 3.
 #![expect(clippy::expect_used, reason = "a measurement stops at the first surprise")]
 
 #[path = "../folders/process.rs"]
