@@ -63,18 +63,13 @@ impl Computer {
     /// The computer of `user`, beside the repository `origin.git` in `root`. Its first use clones that.
     pub(crate) fn open(root: &Path, user: &str, clock: &Clock) -> Self {
         let home = root.join(user);
-        let inherited = std::env::var_os("PATH").unwrap();
-        // `bin` has those of the installed programs that a story may use.
-        let system =
-            std::env::split_paths(&inherited).filter(|path| !path.ends_with(".cache/env/bin"));
-        let path = [root.join("bin")].into_iter().chain(system);
         let computer = Self {
             environment: git::environment(&home),
             home,
             user: user.to_owned(),
             clock: clock.clone(),
         }
-        .with("PATH", std::env::join_paths(path).unwrap());
+        .with("PATH", root.join("bin"));
         if !computer.home.exists() {
             std::fs::create_dir_all(computer.path("")).unwrap();
             let config = format!(

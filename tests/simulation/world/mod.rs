@@ -13,6 +13,8 @@ use std::fmt;
 use std::os::unix::fs::symlink;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use countersign_project::subprocess::find_in_path;
+
 use crate::account::{Account, Change, Decision, Finding, HOUR, Signer};
 use crate::computer::{Clock, Computer, Output};
 use crate::host::{Commit, Host};
@@ -140,6 +142,17 @@ struct World {
     root: tempfile::TempDir,
 }
 
+/// Makes the only folder on the `PATH` of a story. A kubectl of the system would be preferred to kustomize,
+/// and takes five times as long to start.
+fn link_programs(folder: &std::path::Path) {
+    std::fs::create_dir(folder).unwrap();
+    symlink(installed("env/bin/kustomize"), folder.join("kustomize")).unwrap();
+    let environment = Vec::from_iter(std::env::vars_os());
+    for name in ["cat", "curl", "git", "ssh-keygen", "wc"] {
+        symlink(find_in_path(name, &environment).unwrap(), folder.join(name)).unwrap();
+    }
+}
+
 impl World {
     fn new(setup: Setup) -> Self {
         let root = tempfile::tempdir().unwrap();
@@ -147,9 +160,7 @@ impl World {
             git(root.path(), &["init", "--bare", "--template=", name]);
             git(&root.path().join(name), &["config", "receive.autogc", "false"]);
         }
-        // Only this renderer is put on the path, because kubectl takes several times as long to start.
-        std::fs::create_dir(root.path().join("bin")).unwrap();
-        symlink(installed("env/bin/kustomize"), root.path().join("bin/kustomize")).unwrap();
+        link_programs(&root.path().join("bin"));
         let clock = Clock::default();
         let target = setup.has(Variant::Cluster).then(|| Target::create(root.path()));
         let alice = Computer::open(root.path(), "alice", &clock)
