@@ -66,7 +66,7 @@ pub enum NeedsSignature {
     Selector(String),
     /// A chart or a substitution asks the cluster, which a build cannot do.
     #[error(
-        "the inputs of {0} change, and its templates also read the cluster (through `lookup`, `.Capabilities`, the state of the release or a variable), so the edit may do more there than the review shows"
+        "the edit affects {0}, whose templates also read the cluster (through `lookup`, `.Capabilities`, the state of the release or a variable), so it may do more there than the review shows"
     )]
     DependsOnCluster(String),
     /// Nobody can tell what the new values of a secret do.
@@ -137,9 +137,9 @@ fn ensure_below(plan: &Plan, sign_from: Class, config: &Config) -> Result<(), Ne
     if effect.changes.iter().all(|change| Record::of(&change.id) == Some(Record::RemoteSources)) {
         return Err(NeedsSignature::Unknown("an edit that changes no object".to_owned()));
     }
-    // The refusal names the worst change, and a known danger before a doubt.
+    // The refusal names the worst change, a known danger before a doubt, and an object before a file.
     let mut changes = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
-    changes.sort_by_key(|(change, _)| Reverse(change.class));
+    changes.sort_by_key(|(change, _)| (Reverse(change.class), edited_file::is_plain(&change.id)));
     for (change, assessment) in &changes {
         ensure_no_known_danger(name_of(change, effect), change, assessment, sign_from)?;
     }
@@ -232,13 +232,17 @@ fn ensure_understood(
     if Record::of(&change.id) == Some(Record::BuildInputs) {
         return Err(NeedsSignature::DependsOnCluster(name));
     }
-    if is_object && is_previewed && assessment.is_unconfirmed() {
+    // The fields of a file's record are ours.
+    if !is_object {
+        return Err(NeedsSignature::Unknown(name));
+    }
+    if is_previewed && assessment.is_unconfirmed() {
         let known = assessment.reasons.iter().filter(|why| why.certainty != Certainty::Unknown);
         let mut sentences = known.chain(&assessment.reasons).map(|reason| reason.says.to_string());
         let says = sentences.find(|says| !says.is_empty());
         return Err(NeedsSignature::Unconfirmed(name, says.unwrap_or("see its fields".to_owned())));
     }
-    if is_object && is_previewed && change.before.is_null() && !is_builtin(&change.id.group) {
+    if is_previewed && change.before.is_null() && !is_builtin(&change.id.group) {
         return Err(NeedsSignature::NewCustomResource(name));
     }
     let mut doubts = assessment.reasons.iter().filter(|why| why.certainty == Certainty::Unknown);
@@ -247,7 +251,7 @@ fn ensure_understood(
         None if assessment.may_restart_unread_pods() => {
             format!("{name}, whose template a Rollout may use,")
         }
-        None if is_object && is_previewed && assessment.is_guess() => {
+        None if is_previewed && assessment.is_guess() => {
             format!("{name}, whose change no risk rule covers,")
         }
         None => name,

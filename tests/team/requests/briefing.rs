@@ -89,7 +89,12 @@ fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
         (
             "rules",
             "echo '# more' >> countersign.toml",
-            "it changes who approves, or what is checked",
+            "it edits countersign.toml, which can change who approves or what is checked",
+        ),
+        (
+            "notes",
+            "echo more > manifests/notes.txt",
+            "in prod, the effect of File notes.txt is not fully known",
         ),
         (
             "kind",

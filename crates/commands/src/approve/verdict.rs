@@ -9,7 +9,7 @@ use countersign_core::document::ids::Label;
 use countersign_core::trust::quorum::{MissingApprovals, QuorumStatus};
 use countersign_gate::standing::{NotInForce, Standing, StandingError};
 use countersign_gate::{NeedsSignature, OfflineChecks, Refusal, obstacle_to_sign_from};
-use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
+use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::effect::{Change, Class, Effect};
 use countersign_manifest::hook::is_made_anew;
 use countersign_manifest::object::display_id;
@@ -259,7 +259,9 @@ fn danger(
     let plan = checks.plan();
     let effect = &plan.document().effect;
     if effect.target.is_rules() {
-        let text = "it changes who approves, or what is checked".to_owned();
+        let file = effect.changes.iter().find_map(|change| edited_file::path_of(&change.id));
+        let file = file.as_deref().unwrap_or("the configuration");
+        let text = format!("it edits {file}, which can change who approves or what is checked");
         return Some((ReasonKind::Configuration, text));
     }
     if effect.is_unknown() {
