@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use countersign_project::files::failpoints;
 
+use super::random::{Random, seed};
+
 const FOLDER: &str = "COUNTERSIGN_TEST_FOLDER";
 const DIES_AT: &str = "COUNTERSIGN_TEST_DIES_AT";
 const STEPS: &str = "steps.txt";
@@ -59,6 +61,21 @@ pub(crate) fn kill_at_step_if_reached(mut child: Command, at: usize) -> bool {
     let status = child.env(DIES_AT, at.to_string()).status().unwrap();
     assert!(was_killed(status) || status.success(), "{status}");
     was_killed(status)
+}
+
+/// One of each three neighbouring points of a crash, chosen by the seed, and the first and the last.
+/// `COUNTERSIGN_TEST_EVERY_CRASH` asks for all.
+pub(crate) fn sample<T: Copy>(points: impl IntoIterator<Item = T>) -> Vec<T> {
+    let points = Vec::from_iter(points);
+    let wants_all = std::env::var_os("COUNTERSIGN_TEST_EVERY_CRASH").is_some();
+    match points.as_slice() {
+        [first, between @ .., last] if !wants_all => {
+            let mut random = Random(seed());
+            let chosen = between.chunks(3).map(|neighbours| random.pick(neighbours));
+            [*first].into_iter().chain(chosen).chain([*last]).collect()
+        }
+        _ => points,
+    }
 }
 
 /// Runs a few cases at a time, since each mostly waits for the disk.

@@ -11,7 +11,7 @@ use countersign_manifest::document::receipt::Outcome;
 
 use crate::support::apply::{locked, plan, target};
 use crate::support::crash::{
-    child, folder, kill_at_step, run_parallel, run_to_completion, watch_steps,
+    child, folder, kill_at_step, run_parallel, run_to_completion, sample, watch_steps,
 };
 use crate::support::project::{PLAN, Project, Snapshot};
 
@@ -39,7 +39,7 @@ fn an_apply_killed_at_any_step_resumes_to_the_same_bytes() {
     assert!(steps.len() > 100, "{steps:?}");
     // Not begun, half-way, and done.
     let seen = [0; 3].map(AtomicUsize::new);
-    run_parallel(1..=steps.len(), |at| {
+    run_parallel(sample(1..=steps.len()), |at| {
         let folder = tempfile::tempdir().unwrap();
         let project = Project::many_approved().copy_to(folder.path());
         kill_at_step(child(CHILD, folder.path()), at);
@@ -163,7 +163,7 @@ fn a_killed_abandon_is_recorded_once() {
         whole.path(),
     );
     let stored = steps.iter().position(|step| step == "create 000000000001.json: done").unwrap();
-    run_parallel(stored..=steps.len(), |at| {
+    run_parallel(sample(stored..=steps.len()), |at| {
         let folder = tempfile::tempdir().unwrap();
         let project = half_way(folder.path());
         kill_at_step(child("library::gate::crash::child_gives_up", folder.path()), at);

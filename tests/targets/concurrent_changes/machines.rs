@@ -12,7 +12,7 @@ use crate::support::cluster::audit::{Event, Mark};
 use crate::support::cluster::ledger::{grant, identity, wait_for_access};
 use crate::support::cluster::user::User;
 use crate::support::cluster::{Namespace, cluster, rights};
-use crate::support::crash::run_parallel_with;
+use crate::support::crash::{run_parallel_with, sample};
 use crate::support::proxy::{Fault, Proxy, RequestPattern, Rule, writes};
 
 /// What is sent to the target, and not to the ledger.
@@ -140,7 +140,7 @@ fn killed_at(shared: &Shared, proxy: &Proxy, fault: Fault) {
 
 #[test]
 fn an_apply_killed_after_any_request_is_finished_by_a_machine_that_knows_only_the_ledger() {
-    run_parallel_with(3, 1..=REQUESTS, |number| {
+    run_parallel_with(3, sample(1..=REQUESTS), |number| {
         let shared = Shared::with(20);
         let operations = twelve(&shared);
         shared.approved(&operations);

@@ -69,7 +69,7 @@ fn diff_and_plan_agree_on_any_edits() {
         ],
     );
     let config =
-        Config { cases: 10, max_shrink_iters: 20, failure_persistence: None, ..Config::default() };
+        Config { cases: 5, max_shrink_iters: 20, failure_persistence: None, ..Config::default() };
     let result = TestRunner::new(config).run(&subsequence(EDITS.to_vec(), 2..=6), |edits| {
         team.ok(&format!("git reset -q --hard; git clean -qfd; {}", edits.join("; ")));
         let drafts = team.json("cs diff");

@@ -35,7 +35,7 @@ fn an_apply_killed_at_any_step_is_ended_from_a_fresh_clone_with_one_commit() {
     let chosen: Vec<usize> =
         steps.iter().enumerate().filter(chosen).map(|(at, _)| at + 1).collect();
     assert!(chosen.len() > 15, "{steps:?}");
-    crash::run_parallel(chosen, |at| {
+    crash::run_parallel(crash::sample(chosen), |at| {
         let world = whole.again();
         if !crash::kill_at_step_if_reached(child(&world), at) {
             return;

@@ -2,7 +2,7 @@
 
 use super::harness::{BRANCH, World};
 use super::runner::{Event, Service, run};
-use crate::support::crash::run_parallel;
+use crate::support::crash::{run_parallel, sample};
 
 const SERVICES: [Service; 2] = [Service::GitHub, Service::GitLab];
 
@@ -135,7 +135,7 @@ fn a_runner_that_dies_at_any_push_is_followed_by_a_run_that_ends_its_work() {
     let cases = whole.iter().flat_map(|case| hooks.map(|hook| (case, hook)));
     let words = ["Lock", "Spend", "Record"];
     let cases = cases.flat_map(|(case, hook)| words.map(|word| (case, hook, word)));
-    run_parallel(cases.collect::<Vec<_>>(), |((service, (world, event)), hook, word)| {
+    run_parallel(sample(cases), |((service, (world, event)), hook, word)| {
         let world = world.again();
         world.dies_at(hook, word);
         let died = run(&world, *service, "apply", event, "dies");

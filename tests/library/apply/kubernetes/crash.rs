@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::harness::{PATIENCE, Stage, config};
 use crate::support::apply::*;
 use crate::support::cluster::cluster;
-use crate::support::crash::{child, folder, run_parallel_with};
+use crate::support::crash::{child, folder, run_parallel_with, sample};
 use crate::support::proxy::{Fault, Proxy, Rule, writes};
 use crate::support::tls::TlsProxy;
 
@@ -80,7 +80,7 @@ fn an_apply_killed_at_any_request_is_resumed_by_another_process() {
     let cases = [Fault::StallAfter, Fault::Stall]
         .into_iter()
         .flat_map(|fault| (1..=REQUESTS).map(move |number| (fault, number)));
-    run_parallel_with(4, cases, |(fault, number)| {
+    run_parallel_with(4, sample(cases), |(fault, number)| {
         let stage = Stage::new();
         let plan = twelve(&stage);
         let authority = cluster().authority();

@@ -87,7 +87,7 @@ fn a_correction_that_is_killed_after_any_record_supersedes_once_and_is_applied_o
     let is_of_ledger = |step: &str| !step.contains("plan.json") && !step.contains("trust.json");
     let records: Vec<_> = records.filter(|(_, step)| is_of_ledger(step)).collect();
     assert!(records.len() > 5, "{steps:?}");
-    for (at, step) in records {
+    for (at, step) in crash::sample(records) {
         crash::kill_at_step(child(), at);
         team.save(&[]);
         // Killed after the end, it has used its approvals.
