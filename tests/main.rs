@@ -52,6 +52,7 @@ mod support {
     pub(crate) mod keys;
     pub(crate) mod project;
     pub(crate) mod proposal;
+    pub(crate) mod random;
     pub(crate) mod secret;
     pub(crate) mod ssh_agent;
     pub(crate) mod trust;

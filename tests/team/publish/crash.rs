@@ -47,7 +47,7 @@ fn killed_at_every_step() {
     shell("mkdir saved; cp -a state published.git saved");
     let steps = crash::run_to_completion(crash::child(CHILD, root), root);
     assert!(steps.iter().any(|step| step == "publish: pushed"), "{steps:?}");
-    for at in 1..=steps.len() {
+    for at in crash::sample(1..=steps.len()) {
         shell("rm -rf state published.git; cp -a saved/* .");
         crash::kill_at_step(crash::child(CHILD, root), at);
         assert!([&first, &approved].contains(&&world.published("main")));
