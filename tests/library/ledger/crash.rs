@@ -12,9 +12,7 @@ use countersign_manifest::document::receipt::Outcome;
 use super::kinds::{Ground, Kind, opened_by};
 use super::local::temporaries;
 use crate::support::apply::*;
-use crate::support::crash::{
-    folder, kill_at_step, run_parallel, run_to_completion, sample, watch_steps,
-};
+use crate::support::crash::{folder, kill_at_step, run_parallel, run_to_completion, watch_steps};
 
 const CHILD: &str = "library::ledger::crash::child_applies";
 const LEASE: Duration = Duration::from_secs(6);
@@ -48,7 +46,7 @@ fn killed_at_every_step(kind: Kind) -> Vec<String> {
     let whole = Ground::with_ledger(kind, LEASE);
     let steps = run_to_completion(whole.child(CHILD), whole.folder.path());
     let seen = Mutex::new([0; 3]);
-    run_parallel(sample(1..=steps.len()), |at| {
+    run_parallel(1..=steps.len(), |at| {
         let ground = Ground::with_ledger(kind, LEASE);
         kill_at_step(ground.child(CHILD), at);
         let state = after(&ground, &format!("{at}: {}", steps[at - 1]));
