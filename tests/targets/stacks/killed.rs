@@ -13,7 +13,7 @@ use countersign_project::custody::vault::Vault;
 use serde_json::{Value, json};
 
 use super::project::Project;
-use crate::support::crash::{run_parallel_with, sample};
+use crate::support::crash::run_parallel_with;
 use crate::support::localstack;
 use crate::support::proxy::{Fault, Proxy, Rule};
 
@@ -104,11 +104,11 @@ fn finish(project: &Project, stack: &str) {
     panic!("the ledger never answers in time");
 }
 
-/// Kills applies at later and later requests, and goes on. Gives how many an apply makes at most.
+/// Kills applies at each request in turn, and goes on. Gives how many were reached.
 fn each(done: Done, reaches: bool) -> usize {
     let project = Project::shared();
     let proxy = project.proxied();
-    for number in sample(1..=MOST) {
+    for number in 1..=MOST {
         let stack = format!("shop-{number}");
         let (before, known) = done.approved(&project, &stack);
         let was_killed = killed_at(number, &proxy, reaches, || project.applying(&stack));

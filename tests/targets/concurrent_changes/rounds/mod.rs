@@ -39,11 +39,11 @@ struct Planned {
 
 #[test]
 fn no_edit_of_somebody_is_lost_and_nothing_is_written_that_was_not_planned() {
-    let ends = rounds(cluster(), 48);
+    let ends = rounds(cluster(), 100);
     println!("{ends:?}");
     // It is no test of edits if everything is refused, or nothing.
     let of = |code: Code| ends.get(&code.number()).copied().unwrap_or_default();
-    assert!(of(Code::Ok) > 5 && of(Code::PlanStale) > 0, "{ends:?}");
+    assert!(of(Code::Ok) > 20 && of(Code::PlanStale) > 5, "{ends:?}");
 }
 
 #[test]
