@@ -1,6 +1,6 @@
 //! No environment decides alone about a file that another one deploys too.
 
-use super::signed_sources::rewrite_rules;
+use super::signed_sources::{deployment, rewrite_rules};
 use super::team::{Team, config_map};
 
 const SHARED: &str = r#"
@@ -47,8 +47,9 @@ fn one_environment_cannot_approve_the_text_of_a_file_that_another_shares() {
     let team = with_dev(SHARED, &notes);
     // An object belongs to the environment that has its namespace.
     team.says("sed -i s/one/two/ common/b.yaml; cs plan; approve bob; check", 0, "env prod");
-    let edit = "branch two; echo two > common/notes.txt; cs plan --env prod; approve bob; check";
-    team.says(edit, 13, "several environments share it");
+    let edit = "branch two; echo two > common/notes.txt; cs plan --env prod; approve bob
+        cs verify --request --trusted ../base";
+    team.says(edit, 11, "no plan of dev");
     // Nor can it move an object of the other, which its plan does not show.
     let edit = "branch three; mkdir common/old
         { cat common/b.yaml; echo ---; sed 's/shop/trial/; s/name: b/name: c/' common/b.yaml; } > common/old/b.yaml
@@ -195,5 +196,55 @@ fn a_shared_object_gets_a_namespace_in_a_new_file() {
         team.says(edit, 1, "also move it to a new file");
         let moved = "mv common/dev/b.yaml common/dev/own.yaml; cs plan; approve bob; check";
         team.says(moved, 0, "- ConfigMap shop/b");
+    }
+}
+
+const NESTED_PATHS: &str =
+    "[environments.prod]\npaths = [\"/common/\"]\n[environments.dev]\npaths = [\"/common/dev/\"]\n";
+
+#[test]
+fn both_environments_sign_a_shared_file_that_is_no_manifest() {
+    let team = with_dev(&nested(), &[("common/dev/b.yaml", WITHOUT_NAMESPACE)]);
+    let edit =
+        "echo 'creation_rules: []' > common/dev/.sops.yaml; echo Hello > common/dev/README.md";
+    let by_dev = "cs plan --env dev; approve bob; cs verify --request --trusted ../base";
+    team.says(&format!("{edit}; {by_dev}"), 11, "no plan of prod");
+    team.ok("cs plan --base main; approve bob; check; land; git clean -qfd; cs audit");
+    assert!(team.verify("main^", None).passed);
+
+    let patch = "branch two; echo 'spec: {replicas: 0}' >> common/dev/.sops.yaml; cs plan; approve bob; check";
+    assert_ne!(team.run(patch).0, 0);
+}
+
+#[test]
+fn the_plan_of_an_outer_directory_is_enough_for_its_paths() {
+    let team = with_dev(&(nested() + NESTED_PATHS), &[("common/dev/b.yaml", WITHOUT_NAMESPACE)]);
+    team.ok("sed -i s/one/two/ common/dev/b.yaml; cs plan; approve bob; check; land");
+    assert_eq!(team.ok("ls plans"), "one-change\none-dev-common\none-prod-common\n");
+    assert!(team.verify("main^", None).passed);
+}
+
+#[test]
+fn a_rule_for_an_overlay_does_not_sign_for_the_directory_of_its_input() {
+    let overlay = |environment: &str| {
+        format!(
+            "[environments.{environment}.targets.preview]\nkind = \"directory\"\npath = \"{environment}\"\nrender = \"kustomize\"\nnamespaces = [\"{environment}\"]\n"
+        )
+    };
+    let files = [
+        ("common/web.txt", &*deployment("web")),
+        ("common/kustomization.yaml", "resources: [web.txt]\n"),
+        ("prod/kustomization.yaml", "namespace: prod\nresources: [../common]\n"),
+        ("dev/kustomization.yaml", "namespace: dev\nresources: [../common]\n"),
+    ];
+    let (only_prod, _) = SHARED.split_once("[environments.dev").unwrap();
+    for directories in [SHARED, only_prod] {
+        let team = with_dev(&format!("{directories}{}{}", overlay("prod"), overlay("dev")), &files);
+        rewrite_rules(&team, "for name in prod dev; do
+            cs standing create $name --env $name --until $(date -u -d '9 days' +%F) --object apps/Deployment/$name/web --image-tags --class disruptive --flag unpinned-image
+            cs standing sign $name --key ../bob --digest $(sha256sum standing-approvals/$name/standing.json | cut -c 1-64); done");
+        team.says("sed -i s/:1.0/:1.1/ common/web.txt; check", 11, "is not approved");
+        team.ok("approve bob; check; land; git clean -qfd; cs audit --rebuild");
+        assert!(team.verify("main^", None).passed);
     }
 }

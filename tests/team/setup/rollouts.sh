@@ -95,8 +95,8 @@ targets_with_one_source_each_get_its_manifests() {
   exits 0 job "$(tip main)"
   same "$(value_of_c) $(kubectl -n canary get configmap c -o 'jsonpath={.data.value}')" "1 1"
 
-  # This manifest names the namespace of one of them.
-  change carol one a 2
+  # This manifest names the namespace of one of them. The README is in the plan of neither.
+  as carol && branch one && edit a 2 && echo Hello >manifests/README.md && push
   sign one
   squash_of carol one
   exits 0 job "$(tip main)"
@@ -114,7 +114,7 @@ add_directory_of_prod() {
 no_other_target_takes_the_manifests_of_a_cluster() {
   team_with_cluster
   rules directory add_directory_of_prod
-  change carol one a 2
+  as carol && branch one && edit a 2 && echo Hello >manifests/README.md && push
   sign one
   squash_of carol one
   exits 0 job "$(tip main)"
@@ -139,7 +139,8 @@ a_directory_signs_every_edit_that_it_shares_with_a_cluster() {
   rules dev add_directory_of_dev
   as carol && branch comment && echo '# A comment.' >>manifests/a.yaml && push
   change carol value b 2
-  for name in comment value; do
+  as carol && branch readme && echo Hello >manifests/README.md && edit a 2 && push
+  for name in comment value readme; do
     sign $name
     exits 11 check $name carol
     says "1 of 2"

@@ -45,7 +45,7 @@ pub struct ChangeSet {
     /// Files of targets that are not built, sorted by path.
     pub files: Vec<ChangedFile>,
     /// The paths of such files whose text no plan can hold. They are among the `sources` instead.
-    pub(super) signed_as_sources: BTreeSet<String>,
+    pub signed_as_sources: BTreeSet<String>,
     /// What changes in each target that has been built.
     pub built: BTreeMap<TargetName, BuiltChange>,
     /// Whether what cannot be built is bound to the files that it only may read, and to the objects that
@@ -133,9 +133,9 @@ impl ChangeSet {
         let config = &rules.config;
         let changed_rules = tree.changed_rules(&differences, after, config)?;
         let mut files = plain_files::read(tree, &differences, config)?;
-        let signed_as_sources = files
-            .extract_if(.., |file| file.is_signed_as_source(config))
-            .map(|file| format!("{}{}", tree.prefix(), file.path))
+        let signed_as_sources = plain_files::take_signed_as_sources(&mut files, config)
+            .iter()
+            .map(|path| format!("{}{path}", tree.prefix()))
             .collect();
         let mut changes = Self {
             before: before.clone(),

@@ -6,8 +6,11 @@ use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::ResourceRef;
+use countersign_manifest::kustomization::split;
 use countersign_manifest::object::{display_id, with_default_namespace, without_ignored_namespace};
-use countersign_plan::check::directory::{EditedObject, edited_objects};
+use countersign_plan::check::directory::{
+    EditedObject, edited_objects, is_manifest_or_kustomization,
+};
 use countersign_project::config::{Config, DirectoryTarget, Target, TargetPath};
 use countersign_project::trusted::Trusted;
 use countersign_verify::rules::Need;
@@ -125,6 +128,10 @@ pub fn required_planners<'c>(config: &'c Config, file: &ChangedFile) -> Vec<Owne
     }
     let objects = objects_of(file);
     targets.retain(|target| match objects.as_slice() {
+        // Only the plan of a directory can hold a file such as a README.
+        [] if clusters > 0 && !is_manifest_or_kustomization(split(&file.path).1) => {
+            target.directory.is_some()
+        }
         // The plan of a cluster stands for all its files that have no edited objects.
         [] => each_signs_text && target.directory.is_none(),
         objects => objects.iter().any(|object| target.deploys(&object.resource, config)),
@@ -194,7 +201,7 @@ pub(super) fn cosigning_directories(
     directories.filter(|one| without_text.contains(one.environment)).map(Owner::target).collect()
 }
 
-fn environments_of<'c>(targets: &[Owner<'c>]) -> BTreeSet<&'c Label> {
+pub(super) fn environments_of<'c>(targets: &[Owner<'c>]) -> BTreeSet<&'c Label> {
     targets.iter().map(|target| target.environment).collect()
 }
 

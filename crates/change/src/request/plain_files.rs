@@ -1,11 +1,14 @@
 //! Reads the changed files of targets that are not built, and finds others that could be deployed
 //! with them.
 
+use std::collections::BTreeSet;
+
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::kustomization::split;
 use countersign_manifest::read::{self, Document};
 use countersign_manifest::{Limits, object, secret_values};
-use countersign_plan::check::directory::edited_objects;
+use countersign_plan::check::directory::{edited_objects, is_manifest_or_kustomization};
 use countersign_project::config::{Config, TargetPath};
 use countersign_project::git::{Difference, Entry, EntryKind, ObjectId, Repository};
 use countersign_verify::records::has_harmless_content;
@@ -14,7 +17,7 @@ use serde::de::IgnoredAny;
 use super::WorkTree;
 use super::error::RequestError;
 use super::is_plan_record;
-use super::owner::owners;
+use super::owner::{deployers, environments_of, owners};
 use super::rules::is_only_rule;
 use super::source_secrets::is_secret_as_a_whole;
 
@@ -51,10 +54,25 @@ impl ChangedFile {
     }
 
     /// Whether people sign it by its digests, because no plan can hold its text.
-    pub(super) fn is_signed_as_source(&self, config: &Config) -> bool {
-        config.signs_changes()
-            && (self.is_ciphertext() || self.is_prose_with_secret())
+    fn is_signed_by_digests(&self, config: &Config) -> bool {
+        (self.is_ciphertext() || self.is_prose_with_secret())
             && owners(config, &self.path).iter().all(|owner| owner.directory.is_some())
+    }
+
+    /// Whether it is a text beside the manifests, such as a README, that no single plan can stand for. The
+    /// plan of a cluster has only objects, and that of a directory speaks for one environment.
+    fn is_text_without_planner(&self, config: &Config) -> bool {
+        let (_, name) = split(&self.path);
+        let sides = Vec::from_iter(self.before.iter().chain(&self.after));
+        let may_be_manifest = match name {
+            ".sops.yaml" => !sides.iter().all(|text| has_only_sops_settings(text)),
+            _ => is_manifest_or_kustomization(name),
+        };
+        if may_be_manifest || sides.is_empty() || self.masked().is_err() {
+            return false;
+        }
+        environments_of(&deployers(config, &self.path)).len() > 1
+            || owners(config, &self.path).iter().all(|owner| owner.directory.is_none())
     }
 
     /// No other binary file is signed by its digests: `kubectl` reads UTF-16, which would take objects
@@ -79,6 +97,41 @@ impl ChangedFile {
             && self.unplannable_reason.is_none()
             && self.masked().is_ok_and(|edit| changes_nothing(&edit))
     }
+}
+
+/// Any other YAML may be a patch, whatever its file is called.
+fn has_only_sops_settings(text: &[u8]) -> bool {
+    const KEYS: [&str; 3] = ["creation_rules", "destination_rules", "stores"];
+    let Ok(text) = str::from_utf8(text) else { return false };
+    let Ok(documents) = read::documents(text, &Limits::default()) else { return false };
+    documents.iter().all(|document| {
+        let settings = document.value.as_object();
+        settings.is_some_and(|settings| settings.keys().all(|key| KEYS.contains(&key.as_str())))
+    })
+}
+
+/// Takes out the files that people sign as sources, outside the plans of their targets. Returns their paths.
+pub(super) fn take_signed_as_sources(
+    files: &mut Vec<ChangedFile>,
+    config: &Config,
+) -> BTreeSet<String> {
+    if !config.signs_changes() {
+        return BTreeSet::new();
+    }
+    let edits = BTreeSet::from_iter(files.iter().map(|file| (&file.before, &file.after)));
+    let mut paths = BTreeSet::new();
+    for file in files.iter() {
+        // A plan needs both names of a renamed file, since one of them may be that of a manifest.
+        let is_renamed = (file.before.is_none() || file.after.is_none())
+            && edits.contains(&(&file.after, &file.before));
+        if file.is_signed_by_digests(config)
+            || (!is_renamed && file.is_text_without_planner(config))
+        {
+            paths.insert(file.path.clone());
+        }
+    }
+    files.retain(|file| !paths.contains(&file.path));
+    paths
 }
 
 /// Whether an edit has class `none`, that is, changes only comments and whitespace.

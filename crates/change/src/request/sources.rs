@@ -17,7 +17,7 @@ use countersign_verify::path_change::{PathChange, Version};
 use countersign_verify::records::PLAN_FILE;
 use countersign_verify::rules::{Need, Rules};
 
-use super::owner::{cosigning_directories, deployers};
+use super::owner::{cosigning_directories, deployers, required_planners};
 use super::plan_records::records_of_other_projects;
 use super::source_change::{EditStyle, SourceChange};
 use super::source_secrets::Secrecy;
@@ -266,6 +266,9 @@ impl ChangeSet {
         let modules = self.modules.iter().filter(|module| module.text.paths.contains(path));
         let mut readers: BTreeSet<TargetName> = built.map(|(name, _)| name.clone()).collect();
         readers.extend(modules.map(|module| module.text.name()));
+        if self.signed_as_sources.contains(path) {
+            return readers;
+        }
         // The plan of a cluster has the objects of its manifests, and not their texts.
         readers.extend(self.owners_of(path, config).into_iter().filter(|(environment, name)| {
             config.target(environment, name).is_ok_and(is_plain_cluster)
@@ -273,12 +276,16 @@ impl ChangeSet {
         readers
     }
 
-    /// The environments of the plain folders that have a path.
+    /// The environments of the plain directories that own a path, or that must plan it beside its owners.
     fn folders_of(&self, path: &str, config: &Config) -> BTreeSet<Label> {
-        let folders = self.owners_of(path, config).into_iter().filter(|(environment, name)| {
-            config.target(environment, name).is_ok_and(|target| target.as_directory().is_some())
-        });
-        folders.map(|(environment, _)| environment).collect()
+        let Some(path) = path.strip_prefix(&self.prefix) else { return BTreeSet::new() };
+        let mut targets = owners(config, path);
+        let position = self.files.binary_search_by_key(&path, |file| file.path.as_str());
+        if let Some(file) = position.ok().and_then(|position| self.files.get(position)) {
+            targets.extend(required_planners(config, file));
+        }
+        let directories = targets.iter().filter(|target| target.directory.is_some());
+        directories.map(|target| target.environment.clone()).collect()
     }
 
     pub(super) fn owners_of(&self, path: &str, config: &Config) -> Vec<TargetName> {

@@ -98,6 +98,12 @@ pub(super) fn cover(
             refused.add_need(&name, NeedsSignature::of_file(path, ObstacleCause::CommandInput));
             continue;
         }
+        // A plain target may deploy such a file too, and has no plan that would show the effect.
+        let mut paths = changes.sources_of(&name).map(|source| &source.change.path);
+        if let Some(path) = paths.find(|path| changes.signed_as_sources.contains(*path)) {
+            refused.add_need(&name, NeedsSignature::of_file(path, ObstacleCause::NotRendered));
+            continue;
+        }
         let sources = unplanned_sources(changes, &name, &brought);
         edits.sources = sources.iter().map(|source| source.edit(1)).collect();
         let ledger = match ledgers {
@@ -183,14 +189,19 @@ fn unplanned_sources(
     name: &TargetName,
     brought: &[&PlanDocument],
 ) -> Vec<SourceChange> {
-    let own = brought.iter().filter(|plan| plan.proposal.environment == name.0);
-    let planned: Vec<_> = own.flat_map(|plan| &plan.proposal.sources).collect();
+    let mut own = brought.iter().filter(|plan| plan.proposal.environment == name.0);
+    let planned: Vec<_> = own.clone().flat_map(|plan| &plan.proposal.sources).collect();
     let left = changes.sources_of(name).filter_map(|source| {
         let mut edits = planned.clone();
         edits.retain(|edit| edit.path == source.change.path);
         source.change.remainder_after(&edits)
     });
-    left.collect()
+    let left = Vec::from_iter(left);
+    // The plans of other targets have all the diffs. This target's plan must still show what causes it.
+    if left.is_empty() && own.all(|plan| plan.proposal.target != name.1) {
+        return changes.sources_of(name).map(|source| source.change.clone()).collect();
+    }
+    left
 }
 
 /// The edits of one target, and the standing approvals of its environment.
