@@ -157,6 +157,10 @@ fn an_approval_survives_a_change_of_another_field_on_main() {
         team.says("land", 0, "Receipt");
         team.ok("git clean -qfd; cs audit --rebuild");
         assert_verified(&team, &start);
+        if file.starts_with("manifests") {
+            team.ok("branch undo; cs plan --undo plans/one-*manifests --edit");
+            assert_eq!(team.read(file), deployment("plain").replace("name: main", "name: app"));
+        }
     }
 }
 

@@ -30,6 +30,7 @@ use crate::outstanding::{
     FollowUp, ProtectedBranch, Supersession, TargetState, is_written_after_merge, new_plan_hint,
     superseded_message,
 };
+use crate::plan_files::merged_edit::merged_edit;
 use crate::plan_files::unapplied::{self, Progress};
 
 const SUPERSEDED: &str = "superseded by a later merge";
@@ -372,14 +373,9 @@ fn unmerged_files_error(
     let missing = document.effect.files().iter().find(|file| {
         let written = FileChange { before: file.after.clone(), ..FileChange::clone(file) };
         let found = drifted_files(&project, target, (&[written], false));
-        // The base may have changed other fields in the same file.
-        let has_edit = || {
-            let path = project.join(target.path.as_str()).join(&file.path);
-            let bytes = files::read_path(&path, config.limits.max_read_bytes()).ok()?;
-            rebase::edit_leading_to(file, &String::from_utf8(bytes).ok()?)
-        };
         found.is_ok_and(|found| !found.is_empty())
-            && !(rebase::may_be_carried_over(document) && has_edit().is_some())
+            && !(rebase::may_be_carried_over(document)
+                && merged_edit(file, document, &project, config).is_some())
     })?;
     let message = format!("plans/{} has {}, which is not merged", proposal.name, missing.path);
     Some(WorkflowError::new(Code::NotApplyable, message).hint(

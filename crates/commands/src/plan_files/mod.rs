@@ -6,5 +6,6 @@ pub mod folder;
 pub(crate) mod index;
 pub(crate) mod receipts;
 pub mod removal;
+pub(crate) mod merged_edit;
 pub(crate) mod restore;
 pub mod unapplied;

@@ -13,13 +13,14 @@ use countersign_core::document::ids::Digest;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_plan::Plan;
 use countersign_plan::check::{self, Undo};
+use countersign_plan::{Plan, rebase};
 use countersign_project::secrets::manifest_files;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::{PlanningContext, write};
 use crate::Session;
+use crate::plan_files::merged_edit::merged_edit;
 use crate::plan_files::restore::restore_if_removed;
 use crate::status::{PlanState, status};
 use crate::targets::connect::{self, ConnectOptions};
@@ -74,7 +75,7 @@ pub(super) fn plan(
     }
 }
 
-/// Plans restoring the previous file contents. The files must be unchanged since the apply.
+/// Plans restoring the previous file contents. The files must still have the edits of the plan.
 fn plan_file_restore(
     document: &PlanDocument,
     names: ProposalMetadata,
@@ -83,6 +84,7 @@ fn plan_file_restore(
 ) -> Result<(Plan, Vec<String>), WorkflowError> {
     let mut notes = Vec::new();
     let mut edits = Vec::new();
+    let may_be_rebased = rebase::may_be_carried_over(document);
     for file in document.effect.files() {
         if manifest_files::has_placeholders(file) {
             notes.push(format!(
@@ -91,8 +93,13 @@ fn plan_file_restore(
             ));
             continue;
         }
-        let (before, after) = (file.after.clone(), file.before.clone());
-        edits.push(FileChange { path: file.path.clone(), before, after });
+        let merged = if may_be_rebased {
+            merged_edit(file, document, &context.project, &context.trusted.config)
+        } else {
+            None
+        };
+        let FileChange { path, before, after } = merged.unwrap_or_else(|| file.clone());
+        edits.push(FileChange { path, before: after, after: before });
     }
     if edits.is_empty() {
         return Err(WorkflowError::new(Code::NotApplyable, "nothing in this plan can be undone")
