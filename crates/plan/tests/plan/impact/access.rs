@@ -4,6 +4,7 @@ use countersign_manifest::document::effect::{OwnerFact, OwnerState};
 use serde_json::{Value, json};
 
 use super::harness::{Table, Trial, id, shown};
+use super::neighbors::folder;
 
 const CRD: &str = "apiextensions.k8s.io/CustomResourceDefinition//coupons.shop.example";
 
@@ -176,6 +177,21 @@ fn webhook(failure: &str) -> Value {
         "webhooks": [{"name": "guard.example", "failurePolicy": failure,
             "clientConfig": {"service": {"namespace": "shop", "name": "none"}},
             "rules": [{"apiGroups": [""], "apiVersions": ["v1"], "resources": ["pods"], "operations": ["*"]}]}]})
+}
+
+#[test]
+fn a_loosened_webhook_names_what_it_loses() {
+    let name = "admissionregistration.k8s.io/ValidatingWebhookConfiguration//guard";
+    for (field, value, says) in [
+        ("rules/0/resources", json!(["services"]), "loses a rule for pods"),
+        ("failurePolicy", json!("Ignore"), "pass unchecked"),
+        ("name", json!("other.example"), "loses the webhook guard.example"),
+    ] {
+        let outcome =
+            folder([webhook("Fail")]).update(name, &format!("/webhooks/0/{field}"), value).run();
+        let reasons = &outcome.of(name).reasons;
+        assert!(reasons.iter().any(|reason| reason.says.contains(says)), "{reasons:?}");
+    }
 }
 
 #[test]

@@ -14,6 +14,7 @@ use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{id, list, strings, text};
+use crate::rules::quote;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     match (context.group(), context.kind()) {
@@ -58,12 +59,12 @@ fn check_webhooks(context: &RuleContext<'_>, out: &mut Findings) {
             continue;
         }
         check_fail_closed(context, old, hook, out);
-        if old.is_some_and(|old| is_loosened(old, hook)) {
-            out.loosens("webhook.loosened", "some writes are no longer checked by this webhook");
+        if let Some(says) = old.and_then(|old| describe_loosening(old, hook)) {
+            out.loosens("webhook.loosened", says);
         }
     }
-    if before.keys().any(|name| !after.contains_key(name)) {
-        out.loosens("webhook.loosened", "some writes are no longer checked by this webhook");
+    if let Some(name) = before.keys().find(|name| !after.contains_key(*name)) {
+        out.loosens("webhook.loosened", format!("loses the webhook {}", quote::name(name)));
     }
 }
 
@@ -136,11 +137,18 @@ pub(super) fn is_same_client(old: Option<&Value>, new: Option<&Value>) -> bool {
         && (old.get("caBundle") == new.get("caBundle") || (is_generated(old) && is_generated(new)))
 }
 
-fn is_loosened(old: &Value, new: &Value) -> bool {
-    fails_closed(old) && !fails_closed(new)
-        || !expand_rules(old).is_subset(&expand_rules(new))
-        || !selects_all_of(new, old)
-        || old.get("matchConditions") != new.get("matchConditions")
+/// How a write can get past a webhook that checked it before.
+fn describe_loosening(old: &Value, new: &Value) -> Option<String> {
+    if fails_closed(old) && !fails_closed(new) {
+        return Some("writes pass unchecked while its webhook is down".to_owned());
+    }
+    if let Some([_, _, resource, ..]) = expand_rules(old).difference(&expand_rules(new)).next() {
+        return Some(format!("a webhook loses a rule for {}", quote::name(resource)));
+    }
+    let may_select_fewer =
+        !selects_all_of(new, old) || old.get("matchConditions") != new.get("matchConditions");
+    may_select_fewer
+        .then(|| "the selectors or conditions of a webhook may match fewer writes".to_owned())
 }
 
 /// Whether the selectors of one webhook match all that those of another do.
