@@ -1,4 +1,4 @@
-"""A second verifier, written from docs/reference/specification.md alone.
+"""A second verifier, written from docs/reference/specification.md and the formats that it links.
 
     verify_history.py DIRECTORY
 
