@@ -66,7 +66,7 @@ pub enum NeedsSignature {
     Selector(String),
     /// A chart or a substitution asks the cluster, which a build cannot do.
     #[error(
-        "the edit affects {0}, whose templates also read the cluster (through `lookup`, `.Capabilities`, the state of the release or a variable), so it may do more there than the review shows"
+        "the edit changes an input of {0}, whose templates also read the cluster (through `lookup`, `.Capabilities`, the state of the release or a variable), and the check cannot render what they do there"
     )]
     DependsOnCluster(String),
     /// Nobody can tell what the new values of a secret do.

@@ -12,6 +12,7 @@ pub mod files;
 pub mod git;
 pub mod secrets;
 pub mod config;
+pub mod environment_names;
 pub mod custody;
 pub mod workflow_error;
 pub mod policy;

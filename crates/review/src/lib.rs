@@ -20,6 +20,7 @@ pub mod log;
 pub mod lost_comments;
 mod masking;
 mod message;
+mod mixed_root;
 mod module_code;
 mod notes;
 mod policy_summary;
@@ -48,6 +49,7 @@ pub use labels::flag as describe_flag;
 pub use log::receipts;
 pub use masking::mask_file;
 pub use message::{error_entry, error_text, listing, message};
+pub use mixed_root::may_be_of_other_environment;
 pub use saved_plans::{
     TerminalPage, markdown, markdown_of_check, masked_text, terminal_for_signing, text_for_author,
     text_for_reviewer,

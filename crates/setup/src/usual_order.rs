@@ -2,7 +2,7 @@
 
 use countersign_core::document::ids::Label;
 use countersign_project::config::{Config, PRODUCTION_NAMES};
-use countersign_render::discovery::environment::environment_in;
+use countersign_project::environment_names::environment_in;
 
 /// The stages that a change usually goes through, each with the names that it has.
 const STAGES: [&[&str]; 5] = [

@@ -7,7 +7,7 @@ use countersign_commands::diff::{Diff, Draft, Rules};
 use countersign_commands::session::masker;
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_project::custody::masked::Masker;
-use countersign_render::discovery::environment::is_environment_name;
+use countersign_project::environment_names::is_environment_name;
 use countersign_review::escape::code_span;
 use countersign_review::html::{self, Html, HtmlOptions};
 use countersign_review::sanitize::sanitize_prose;

@@ -3,7 +3,7 @@
 use super::diff::without_project;
 use super::nothing_invented::{application, review};
 use crate::team::requests::signed_sources::deployment;
-use crate::team::requests::team::config_map;
+use crate::team::requests::team::{Team, config_map};
 
 #[test]
 fn an_overridden_edit_is_shown_although_a_row_has_its_digits() {
@@ -52,4 +52,61 @@ fn an_application_with_an_invalid_namespace_shows_no_mark_of_the_build() {
     let text = review(&team, "sed -i 's/name: web/name: web-config/' app/web.yaml");
     assert!(text.contains("web-config") && !text.contains("objects-listed"), "{text}");
     assert!(text.matches("Its diff is below").count() <= 1, "{text}");
+}
+
+#[test]
+fn an_overridden_line_is_shown_beside_one_that_has_an_effect() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "resources: [api.yaml]\nreplicas: [{name: api, count: 3}]\n"),
+        ("app/api.yaml", &deployment("api")),
+    ]);
+    let text =
+        review(&team, r"sed -i 's/replicas: 2/replicas: 0\n  minReadySeconds: 9/' app/api.yaml");
+    assert!(text.contains("+  replicas: 0"), "{text}");
+}
+
+#[test]
+fn a_root_that_also_deploys_dev_does_not_call_that_prod() {
+    let target = "[environments.prod.targets.root]\nkind = \"directory\"\npath = \"root\"\nrender = \"argocd\"\n\
+        [gitops]\nrepositories = [\"https://git.example/shop\"]\n";
+    let team = Team::new(
+        target,
+        &[
+            ("root/dev.yaml", &application("path: apps/dev").replace("name: app", "name: trial")),
+            ("root/prod.yaml", &application("path: apps/prod")),
+            ("apps/dev/web.yaml", &deployment("trial")),
+            ("apps/prod/web.yaml", &deployment("web")),
+        ],
+    );
+    for (stage, place) in [("dev", "outage in target root"), ("prod", "outage in prod")] {
+        team.run(&format!(
+            "branch {stage}; sed -i 's/replicas: 2/replicas: 0/' apps/{stage}/web.yaml; check"
+        ));
+        let comment = team.says("cat ../comment", 0, place);
+        assert_eq!(comment.replace('`', "").contains("in prod"), stage == "prod", "{comment}");
+    }
+}
+
+#[test]
+fn the_random_certificate_of_a_webhook_is_no_change() {
+    const WEBHOOK: &str = "apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: guard}
+webhooks:
+- name: guard.shop.example
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  clientConfig:
+    url: https://guard.example
+    caBundle: {{ randAlpha 9 | b64enc }}
+";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: chart")),
+        ("chart/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
+        ("chart/values.yaml", "size: small\n"),
+        ("chart/templates/a.yaml", &config_map("a").replace("one", "'{{ .Values.size }}'")),
+        ("chart/templates/webhook.yaml", WEBHOOK),
+    ]);
+    let text = review(&team, "sed -i s/small/large/ chart/values.yaml");
+    assert!(text.contains("not compared") && !text.contains("~ ValidatingWebhook"), "{text}");
 }

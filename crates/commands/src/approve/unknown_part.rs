@@ -8,7 +8,7 @@ use countersign_plan::Plan;
 use super::verdict::edited_paths;
 
 /// Names the application that cannot be rendered, or else its target.
-pub(super) fn unknown_part(plan: &Plan, environment: &Label) -> String {
+pub(super) fn unknown_part(plan: &Plan, environment: &Label, place: &str) -> String {
     let document = plan.document();
     let target = &document.proposal.target;
     if let Some(earlier) = document.effect.planned_after() {
@@ -19,9 +19,7 @@ pub(super) fn unknown_part(plan: &Plan, environment: &Label) -> String {
     if let Some(error) = document.effect.build_errors().next() {
         let part = if error.subject.is_empty() { target.as_str() } else { &error.subject };
         let cause = explain_reason(&error.message);
-        return format!(
-            "a part of {environment} cannot be rendered with this change ({part}: {cause})"
-        );
+        return format!("a part of {place} cannot be rendered with this change ({part}: {cause})");
     }
     let records = document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id));
     let gaps =
@@ -41,7 +39,7 @@ pub(super) fn unknown_part(plan: &Plan, environment: &Label) -> String {
             (new, "cannot be rendered with")
         };
         let cause = format!("{}: {}", gap.application, explain_reason(gap.reason));
-        return format!("a part of {environment} {what} this change ({cause})");
+        return format!("a part of {place} {what} this change ({cause})");
     }
     if BuildGap::of_target(&document.effect.target).is_some_and(|gap| gap.is_only_before()) {
         return format!("target {target} of {environment} cannot be rendered without this change");

@@ -17,7 +17,7 @@ use countersign_plan::Plan;
 use countersign_plan::built::records::subject_of;
 use countersign_project::config::is_production;
 use countersign_review::approvals::who_must_sign;
-use countersign_review::describe_flag;
+use countersign_review::{describe_flag, may_be_of_other_environment};
 
 use super::briefing::RequestFacts;
 use super::unknown_part::unknown_part;
@@ -226,6 +226,17 @@ fn cause_in(
     }
 }
 
+/// Where a plan has its effect: `prod`, or `target root`.
+fn place_of(plan: &Plan, environment: &Label, facts: &RequestFacts<'_>) -> String {
+    let documents = facts.plans.iter().map(|checks| checks.plan().document());
+    let of_targets = documents.filter(|document| !document.effect.target.is_edits());
+    if may_be_of_other_environment(plan.document(), of_targets) {
+        format!("target {}", plan.document().proposal.target)
+    } else {
+        environment.to_string()
+    }
+}
+
 /// `deletion of Service shop/web`
 fn name_change(change: &Change, effect: &Effect) -> String {
     let noun = if change.after.is_null() { "deletion" } else { "change" };
@@ -264,14 +275,15 @@ fn danger(
         let text = format!("it edits {file}, which can change who approves or what is checked");
         return Some((ReasonKind::Configuration, text));
     }
+    let place = place_of(plan, environment, facts);
     if effect.is_unknown() {
-        return Some((ReasonKind::UnknownEffect, unknown_part(plan, environment)));
+        return Some((ReasonKind::UnknownEffect, unknown_part(plan, environment, &place)));
     }
     // No target shows the objects of other files, so the environment that signs them may not have them.
-    let place = if effect.target.is_edits() {
+    let in_place = if effect.target.is_edits() {
         ", if its file is deployed as it is written".to_owned()
     } else {
-        format!(" in {environment}")
+        format!(" in {place}")
     };
     let mut lost = Vec::from_iter(effect.changes.iter().zip(plan.assessments()));
     // A target that renders an object knows more about it than its file does.
@@ -293,9 +305,9 @@ fn danger(
                 "it deletes the manifest of {name}, and data may be lost if that object is pruned"
             )
         } else if assessment.is_unexamined_deletion() && change.after.is_null() {
-            format!("it deletes {name}{place}, and no rule knows what is lost")
+            format!("it deletes {name}{in_place}, and no rule knows what is lost")
         } else {
-            format!("{name} may lose data{place}")
+            format!("{name} may lose data{in_place}")
         };
         return Some((ReasonKind::DataLoss, text));
     }
@@ -308,17 +320,17 @@ fn danger(
         let denied = effect.changes.iter().find(|change| change.id.to_string() == *object);
         let what =
             denied.map_or("it".to_owned(), |change| format!("its {}", name_change(change, effect)));
-        return Some((ReasonKind::Denial, format!("policy {rule} denies {what}{place}")));
+        return Some((ReasonKind::Denial, format!("policy {rule} denies {what}{in_place}")));
     }
     let lets_outages_pass = facts.trusted.config.sign_from(environment) > Some(Class::Outage);
     if !lets_outages_pass
         && let Some(change) = effect.changes.iter().find(|change| has_class(change, Class::Outage))
     {
-        let text = format!("the {} may cause an outage{place}", name_change(change, effect));
+        let text = format!("the {} may cause an outage{in_place}", name_change(change, effect));
         return Some((ReasonKind::Outage, text));
     }
     let raise = checks.verdict()?.require_approval.first()?;
-    let text = format!("policy {} asks for that in {environment}", raise.finding.rule);
+    let text = format!("policy {} asks for that in {place}", raise.finding.rule);
     Some((ReasonKind::Policy, text))
 }
 
@@ -352,12 +364,13 @@ fn lack_of_exemption(
             format!("the check has not let its edit of {} pass unsigned", paths.join(" and "));
         return (ReasonKind::NotShownHarmless, text);
     }
+    let place = place_of(plan, environment, facts);
     let text = if has_sign_from {
         format!("it brings plan {}, and a plan is always signed", plan.document().proposal.name)
     } else if has_rules {
-        format!("no auto-approval rule covers its change of {environment}")
+        format!("no auto-approval rule covers its change of {place}")
     } else {
-        format!("it changes {environment}, where every change is signed")
+        format!("it changes {place}, where every change is signed")
     };
     (ReasonKind::NoExemption, text)
 }
@@ -380,25 +393,25 @@ fn obstacle(
     if effect.target.is_edits() {
         return Some((ReasonKind::UnexplainedFile, unexplained_file(plan, environment, facts)?));
     }
+    let place = place_of(plan, environment, facts);
     let replaced = effect.changes.iter().filter(|change| !change.replace_paths.is_empty());
     let (hooks, others): (Vec<_>, Vec<_>) =
         replaced.partition(|change| is_made_anew(&change.after));
     if let Some(change) = others.first() {
-        let text =
-            format!("it replaces {} in {environment}", display_id(&subject_of(change, effect)));
+        let text = format!("it replaces {} in {place}", display_id(&subject_of(change, effect)));
         return Some((ReasonKind::NotBelowSignFrom, text));
     }
     let Some(obstacle) = obstacle_to_sign_from(plan, &facts.trusted.config) else {
         let hook = display_id(&hooks.first()?.id);
         return Some((
             ReasonKind::Doubt,
-            format!("it changes what the hook {hook} runs in {environment}"),
+            format!("it changes what the hook {hook} runs in {place}"),
         ));
     };
     let text = if let NeedsSignature::Flag(name, flag) = &obstacle {
-        format!("in {environment}, {name} has the flag {}", describe_flag(*flag))
+        format!("in {place}, {name} has the flag {}", describe_flag(*flag))
     } else {
-        format!("in {environment}, {obstacle}")
+        format!("in {place}, {obstacle}")
     };
     Some((if obstacle.is_doubt() { ReasonKind::Doubt } else { ReasonKind::NotBelowSignFrom }, text))
 }

@@ -9,12 +9,12 @@ use countersign_manifest::document::json::{list, text};
 use countersign_manifest::kustomization::{self, is_within, resolve, split};
 use countersign_manifest::object;
 use countersign_project::config::{DirectoryTarget, TargetPath};
+use countersign_project::environment_names::{
+    environment_in, environment_of_folder, environment_of_variant, is_environment_name,
+};
 use serde_json::{Value, json};
 
 use super::charts::{Chart, find_charts};
-use super::environment::{
-    environment_in, environment_of_folder, environment_of_variant, is_environment_name,
-};
 use super::names::MANIFESTS;
 use super::repository::{RepositoryFiles, ancestors, ancestors_and_root};
 use crate::gitops::source_prefix;

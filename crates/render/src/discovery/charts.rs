@@ -8,10 +8,10 @@ use countersign_manifest::document::json::{list, text};
 use countersign_manifest::kustomization::{is_within, resolve, split};
 use countersign_project::config::is_production;
 use countersign_project::config::{HelmOptions, TargetPath};
+use countersign_project::environment_names::environment_of_variant;
 use serde_json::Value;
 
 use super::builds::Build;
-use super::environment::environment_of_variant;
 use super::names::label;
 use super::repository::{RepositoryFiles, ancestors};
 use crate::gitops::source_prefix;

@@ -2,7 +2,6 @@
 
 pub mod builds;
 mod charts;
-pub mod environment;
 pub mod names;
 pub mod repository;
 mod undeclared;

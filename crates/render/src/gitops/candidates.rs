@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
+use countersign_project::environment_names::environment_in;
 use serde_json::Value;
 
 use super::application::Kind;
@@ -17,7 +18,6 @@ use super::output::parse_documents;
 use super::tree::{Tree, join, locate};
 use super::unknown::declares_applications;
 use super::value::Fields;
-use crate::discovery::environment::environment_in;
 use crate::discovery::repository::{ancestors_and_root, is_retired};
 
 /// A folder or file that has applications.

@@ -115,6 +115,7 @@ impl<'d> Describer<'d> {
                 // The rules have taken two placeholders for a change.
                 description.effects.clear();
                 description.risk.flags.remove(&Flag::Irreversible);
+                description.risk.flags.remove(&Flag::Admission);
                 description.verb = if omitted.is_empty() { Verb::Keep } else { Verb::Update };
             }
         }

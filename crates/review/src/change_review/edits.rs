@@ -244,9 +244,10 @@ pub(super) fn unexplained<'e>(
         let hunks = Vec::from_iter(edit.diff.lines.chunk_by(|_, next| !next.is_header()));
         let (explained, shown): (Vec<&[DiffLine]>, Vec<_>) =
             hunks.iter().copied().partition(|hunk| match reading {
-                // Of several hunks, one may set a value that nothing reads.
+                // Of several hunks or settings, one may set a value that nothing reads.
                 Reading::Cause => {
-                    values.take_fields(hunk) || hunks.len() == 1 || !values.leave_out(hunk)
+                    let is_reflected = hunks.len() == 1 || !values.leave_out(hunk);
+                    values.take_fields(hunk) || (is_reflected && !values.lack_one_setting_of(hunk))
                 }
                 Reading::AsWritten | Reading::Partial => {
                     let is_only_edit = files.len() == 1 && hunks.len() == 1;

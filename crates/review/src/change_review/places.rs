@@ -11,7 +11,7 @@ use countersign_project::config::is_production;
 use super::object::Part;
 use super::{ChangeContext, group_by};
 use crate::span::{Line, Span};
-use crate::{DraftOf, Page};
+use crate::{DraftOf, Page, may_be_of_other_environment};
 
 /// The positions of some plans among those of a change.
 pub(crate) type PlanSet = BTreeSet<usize>;
@@ -188,7 +188,8 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
         proposals().filter(|other| other.environment == proposal.environment).count() == 1;
     // Given files apply nowhere. Their environment is only what policies see.
     let is_deployed = page.draft != Some(DraftOf::Input);
-    let known = (is_known && is_deployed).then(|| proposal.environment.clone());
+    let is_mixed = may_be_of_other_environment(page.plan, deployed().map(|other| other.plan));
+    let known = (is_known && is_deployed && !is_mixed).then(|| proposal.environment.clone());
     if known.is_some() && is_alone {
         return Some(Place {
             name: environment.to_owned(),

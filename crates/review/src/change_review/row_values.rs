@@ -141,6 +141,12 @@ impl RowValues {
         !changed_words(lines).is_empty() && !self.reflect(lines)
     }
 
+    /// Whether a diff changes several fields, and the rows lack a value that it replaces.
+    pub(super) fn lack_one_setting_of(&self, lines: &[DiffLine]) -> bool {
+        let replaced = replaced_values(lines);
+        assignments(lines, ':').len() > 2 && !replaced.iter().all(|line| self.have_value(line))
+    }
+
     /// A build may give a value another name, or put it into a longer text.
     fn have_value(&self, line: &Assignment) -> bool {
         if self.assignments.contains_key(line) {

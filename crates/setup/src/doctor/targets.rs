@@ -6,8 +6,8 @@ use countersign_commands::targets::gitops::undeclared_entry_points;
 use countersign_core::document::ids::Label;
 use countersign_manifest::kustomization::is_within;
 use countersign_project::config::{Config, Target, TargetPath};
+use countersign_project::environment_names::environment_in;
 use countersign_render::discovery::builds::{Build, find_builds, render_lines, target_lines};
-use countersign_render::discovery::environment::environment_in;
 use countersign_render::discovery::names::{MANIFESTS, unique_name};
 use countersign_render::discovery::repository::RepositoryFiles;
 

@@ -11,10 +11,10 @@ use countersign_core::document::ids::Label;
 use countersign_manifest::kustomization::split;
 use countersign_manifest::object;
 use countersign_project::config::TargetPath;
+use countersign_project::environment_names::or_default;
 use countersign_project::files::Folder;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::{Build, BuildSearch, target_lines};
-use countersign_render::discovery::environment::or_default;
 use countersign_render::discovery::names::{MANIFESTS, unique_name};
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors, is_retired};
 

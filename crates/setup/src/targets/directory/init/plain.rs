@@ -7,8 +7,8 @@ use countersign_directory::preview::{InventoryObject, ManifestInventory};
 use countersign_manifest::kustomization::is_within;
 use countersign_manifest::object;
 use countersign_project::config::TargetPath;
+use countersign_project::environment_names::environment_of_folder;
 use countersign_render::discovery::builds::DEFAULT_NAMESPACE;
-use countersign_render::discovery::environment::environment_of_folder;
 use countersign_render::discovery::repository::ancestors;
 use serde_json::json;
 

@@ -9,9 +9,9 @@ use countersign_directory::preview::{
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
 use countersign_project::config::{DirectoryTarget, Limits, TargetPath, is_production};
+use countersign_project::environment_names::environment_of_folder;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::{Build, is_sample};
-use countersign_render::discovery::environment::environment_of_folder;
 use countersign_render::discovery::repository::ancestors;
 
 use super::{Search, plain};

@@ -19,9 +19,9 @@ use countersign_opentofu::preview::{
 };
 use countersign_project::config::{Limits, OpentofuTarget, TargetPath};
 use countersign_project::custody::vault::Vault;
+use countersign_project::environment_names::or_default;
 use countersign_project::files;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::discovery::environment::or_default;
 use countersign_render::discovery::names::{label, unique_name};
 use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_review::sanitize;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use countersign_core::document::ids::Label;
-use countersign_render::discovery::environment::{
+use countersign_project::environment_names::{
     environment_in, environment_of_variant, is_environment_name,
 };
 use countersign_render::discovery::names::{label, unique_name};

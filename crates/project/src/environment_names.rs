@@ -2,7 +2,8 @@
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::kustomization::split;
-use countersign_project::config::is_production;
+
+use crate::config::is_production;
 
 /// Words that name an environment. The first in this order wins, so that doubt means production.
 const WORDS: &str = "preprod production prod prd staging stage stg integration acceptance uat qa \
@@ -39,6 +40,8 @@ pub fn environment_in(text: &str) -> Option<Label> {
 
 /// The environment that the name of a set of values suggests, such as `usdfdev`.
 pub fn environment_of_variant(name: &str) -> Option<Label> {
+    // These short forms are too common to count as a part of a name.
+    let name = if matches!(name, "non" | "np") { "nonprod" } else { name };
     environment_in(name).or_else(|| known_ending(&name.to_lowercase())?.parse().ok())
 }
 
@@ -91,6 +94,12 @@ fn known_ending(name: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_short_form_counts_only_as_the_whole_name_of_values() {
+        assert_eq!(environment_of_variant("non").unwrap().as_str(), "nonprod");
+        assert_eq!(environment_of_variant("non-root"), None);
+    }
 
     #[test]
     fn a_path_suggests_an_environment_only_by_whole_words_and_names_of_variants() {
