@@ -6,6 +6,7 @@
 #[path = "../folders/process.rs"]
 #[expect(dead_code, reason = "another measurement uses the rest")]
 mod process;
+mod closed;
 mod overlay;
 
 use std::fs;
@@ -59,6 +60,7 @@ fn main() {
     SecretKey::create(&keys.expect("a directory for keys"), "carol", "carol", &seed)
         .expect("a key is made");
     overlay::measure(&root);
+    closed::measure(&root);
     fs::remove_dir_all(&root).expect("the temporary directory goes");
 }
 
