@@ -212,6 +212,15 @@ fn both_environments_sign_a_shared_file_that_is_no_manifest() {
     team.ok("cs plan --base main; approve bob; check; land; git clean -qfd; cs audit");
     assert!(team.verify("main^", None).passed);
 
+    for (branch, edit) in [
+        ("copied", "cp common/dev/{README,a}.md; mv common/dev/{README,b}.md"),
+        ("out", "mv common/dev/README.md manifests"),
+    ] {
+        team.ok(&format!("git -C ../base checkout -q --detach main; branch {branch}; {edit}"));
+        team.says(by_dev, 11, "no plan of prod");
+        team.ok("cs plan --base main; approve bob; check");
+    }
+
     let patch = "branch two; echo 'spec: {replicas: 0}' >> common/dev/.sops.yaml; cs plan; approve bob; check";
     assert_ne!(team.run(patch).0, 0);
 }

@@ -1,7 +1,7 @@
 //! Reads the changed files of targets that are not built, and finds others that could be deployed
 //! with them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
@@ -17,7 +17,7 @@ use serde::de::IgnoredAny;
 use super::WorkTree;
 use super::error::RequestError;
 use super::is_plan_record;
-use super::owner::{deployers, environments_of, owners};
+use super::owner::{Owner, deployers, environments_of, owners};
 use super::rules::is_only_rule;
 use super::source_secrets::is_secret_as_a_whole;
 
@@ -118,12 +118,11 @@ pub(super) fn take_signed_as_sources(
     if !config.signs_changes() {
         return BTreeSet::new();
     }
-    let edits = BTreeSet::from_iter(files.iter().map(|file| (&file.before, &file.after)));
+    let renamed = find_renamed(files, config);
     let mut paths = BTreeSet::new();
     for file in files.iter() {
         // A plan needs both names of a renamed file, since one of them may be that of a manifest.
-        let is_renamed = (file.before.is_none() || file.after.is_none())
-            && edits.contains(&(&file.after, &file.before));
+        let is_renamed = renamed.contains(&file.path);
         if file.is_signed_by_digests(config)
             || (!is_renamed && file.is_text_without_planner(config))
         {
@@ -132,6 +131,22 @@ pub(super) fn take_signed_as_sources(
     }
     files.retain(|file| !paths.contains(&file.path));
     paths
+}
+
+/// The old and new paths of the files that move within the same targets, and are neither copied nor merged.
+fn find_renamed<'f>(files: &'f [ChangedFile], config: &Config) -> BTreeSet<&'f String> {
+    let mut equal_files: BTreeMap<_, Vec<&ChangedFile>> = BTreeMap::new();
+    for file in files {
+        if let Some(content) = file.before.as_ref().xor(file.after.as_ref()) {
+            let targets = Vec::from_iter(deployers(config, &file.path).iter().map(Owner::target));
+            equal_files.entry((content, targets)).or_default().push(file);
+        }
+    }
+    let renames = equal_files.into_values().filter(|files| {
+        let added = files.iter().filter(|file| file.before.is_none()).count();
+        added == files.len() - added
+    });
+    renames.flatten().map(|file| &file.path).collect()
 }
 
 /// Whether an edit has class `none`, that is, changes only comments and whitespace.
