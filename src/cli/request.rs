@@ -23,7 +23,7 @@ const UNSIGNED_SOURCES: &str = "Some files pass without a signature, only becaus
 const BELOW_SIGN_FROM: &str = "This change is not signed. Its class is below `sign-from`, so a review on the Git host is enough.";
 
 /// The notice for a pull request that the audit would refuse after a rebase.
-const CANCELLED_EDITS: &str = "Squash this pull request, or give it a merge commit. Some of its commits edit files that need signatures, and the result does not. After a rebase or a fast-forward, the audit would report them as unsigned.";
+const CANCELLED_EDITS: &str = "Squash this pull request, or give it a merge commit. Its result passes, but its commits edit the same files again or take edits back. After a rebase or a fast-forward, the audit or the verifier may report those commits as unsigned.";
 
 /// What passes only with a condition, or because the project's settings are looser than those that `init` writes.
 pub(super) fn notices(checked: &RequestCheck) -> impl Iterator<Item = &'static str> {

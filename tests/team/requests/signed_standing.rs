@@ -26,6 +26,17 @@ fn a_replaced_tag_of_an_overlay_needs_nobody() {
 }
 
 #[test]
+fn a_covered_edit_beside_commits_that_cancel_out_gets_the_advice_to_squash() {
+    let team = shop_with_standing_approval();
+    for file in ["base/web.yaml", "overlay/kustomization.yaml"] {
+        let edit = format!(
+            "branch one; echo '#' >> {file}; save; git checkout -q main {file}; {NEW_TAG}; check"
+        );
+        team.says(&edit, 0, "Squash this pull request");
+    }
+}
+
+#[test]
 fn nothing_can_be_added_to_a_covered_edit() {
     let team = shop_with_standing_approval();
     for (edit, reason) in [

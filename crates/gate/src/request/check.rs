@@ -105,7 +105,7 @@ pub struct RequestCheck {
     pub new_entry_points: Option<String>,
     /// Whether files pass only because no effect of theirs is known, which `sign-sources` would end.
     pub unsigned_sources: bool,
-    /// Whether it needs no signature as a whole, although some of its commits would.
+    /// Whether it needs no signature as a whole, although some of its commits may.
     pub has_cancelled_edits: bool,
 }
 
@@ -197,7 +197,9 @@ pub fn check(
         });
     let proposed_standing =
         proposed.iter().filter_map(|folder| Standing::open(folder, trusted, now).ok()).collect();
-    let needs_no_signature = plans.is_empty() && judgement.mergeable().is_ok();
+    // The verifier refuses what passes under `sign-from`, by any merge method.
+    let needs_no_signature =
+        judgement.passes_without_document() && !plans.iter().any(ExaminedPlan::is_unsigned);
     Ok(RequestCheck {
         has_cancelled_edits: needs_no_signature && has_cancelled_edits(&changes, &head, inputs)?,
         new_entry_points: changes.new_entry_points_notice(&trusted.config),
@@ -213,14 +215,14 @@ pub fn check(
     })
 }
 
-/// Whether commits of an open pull request edit a path that needs signatures, and later ones take that back.
+/// Whether commits of an open pull request edit a path that needs signatures, and later ones may take that back.
 /// After a rebase, they look like an unsigned push and its revert. The check cannot know the merge method.
 fn has_cancelled_edits(
     changes: &ChangeSet,
     head: &ObjectId,
     CheckInputs { tree, base, trusted, stage, .. }: CheckInputs<'_>,
 ) -> Result<bool, WorkflowError> {
-    if stage != Stage::Open || !trusted.config.sign_sources {
+    if stage != Stage::Open {
         return Ok(false);
     }
     let commits = tree.repository().commits_to_rebase(base, head)?;
@@ -230,9 +232,17 @@ fn has_cancelled_edits(
     let rules = trusted.for_verifier(&changes.prefix);
     let kept = BTreeSet::from_iter(changes.differences.iter().map(|file| &file.path));
     let edits = tree.repository().changes_of(&Vec::from_iter(&commits), &[])?;
-    let mut cancelled = edits.iter().flatten().filter(|file| !kept.contains(&file.path));
-    Ok(cancelled
-        .any(|file| !matches!(rules.need(&file.path), Need::Nothing | Need::HarmlessContent)))
+    let mut edited = BTreeSet::new();
+    for file in edits.iter().flatten() {
+        // A second edit may take back a part of the first.
+        let is_edited_again = !edited.insert(&file.path);
+        if (is_edited_again || !kept.contains(&file.path))
+            && !matches!(rules.need(&file.path), Need::Nothing | Need::HarmlessContent)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn read_and_build(

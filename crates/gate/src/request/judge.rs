@@ -154,6 +154,11 @@ impl Judgement {
         self.is_proved
     }
 
+    /// Whether it passes, and its proof took no change or plan. The verifier then judges each commit alone.
+    pub(super) fn passes_without_document(&self) -> bool {
+        matches!(self.verdict, Ok(Proof::Signed { uses_document: false }))
+    }
+
     /// Refuses a pull request that has its quorum, and that the verifier would refuse after the merge. This
     /// is for open pull requests only: what is merged already, such as a key recovery, must stay in force.
     pub(super) fn demand_verifiable(
@@ -162,7 +167,7 @@ impl Judgement {
         plans: &[OfferedPlan<'_>],
         trusted: &Trusted,
     ) {
-        if !matches!(self.verdict, Ok(Proof::Signed)) {
+        if !matches!(self.verdict, Ok(Proof::Signed { .. })) {
             return;
         }
         if let Some(hidden) = plans.iter().find(|plan| plan.is_hidden_by_change()) {

@@ -32,7 +32,10 @@ use crate::standing::open_signed;
 #[derive(Debug)]
 pub(super) enum Proof {
     /// The verifier has proved every path.
-    Signed,
+    Signed {
+        /// Whether it took a change or a plan for that.
+        uses_document: bool,
+    },
     /// Without `sign-sources`, people sign objects and not diffs.
     NotAskedFor,
 }
@@ -67,7 +70,7 @@ pub(super) fn ask_verifier(
         if evidence.add_changes_of(plans) { evidence.prove() } else { Ok(signed) }
     });
     match proved {
-        Ok(Signed { .. }) => Some(Proof::Signed),
+        Ok(signed) => Some(Proof::Signed { uses_document: signed.uses_document() }),
         Err(unsigned) => {
             unsigned.into_iter().for_each(|one| refuse(coverage, one, plans, &changes.prefix));
             None
