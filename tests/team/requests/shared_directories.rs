@@ -226,6 +226,13 @@ fn both_environments_sign_a_shared_file_that_is_no_manifest() {
 }
 
 #[test]
+fn a_directory_of_some_namespaces_can_have_settings_of_sops() {
+    let team = with_dev(&nested(), &[("common/b.yaml", &config_map("b"))]);
+    team.says("echo 'creation_rules: []' > common/.sops.yaml; check", 11, "is not approved");
+    team.ok("approve bob; check");
+}
+
+#[test]
 fn the_plan_of_an_outer_directory_is_enough_for_its_paths() {
     let team = with_dev(&(nested() + NESTED_PATHS), &[("common/dev/b.yaml", WITHOUT_NAMESPACE)]);
     team.ok("sed -i s/one/two/ common/dev/b.yaml; cs plan; approve bob; check; land");

@@ -9,7 +9,7 @@ use countersign_manifest::kustomization::split;
 use countersign_manifest::read::{self, Document};
 use countersign_manifest::{Limits, object, secret_values};
 use countersign_plan::check::directory::{edited_objects, is_manifest_or_kustomization};
-use countersign_project::config::{Config, TargetPath};
+use countersign_project::config::{Config, DirectoryTarget, TargetPath};
 use countersign_project::git::{Difference, Entry, EntryKind, ObjectId, Repository};
 use countersign_verify::records::has_harmless_content;
 use serde::de::IgnoredAny;
@@ -64,15 +64,17 @@ impl ChangedFile {
     fn is_text_without_planner(&self, config: &Config) -> bool {
         let (_, name) = split(&self.path);
         let sides = Vec::from_iter(self.before.iter().chain(&self.after));
-        let may_be_manifest = match name {
-            ".sops.yaml" => !sides.iter().all(|text| has_only_sops_settings(text)),
-            _ => is_manifest_or_kustomization(name),
-        };
+        let is_of_sops =
+            name == ".sops.yaml" && sides.iter().all(|text| has_only_sops_settings(text));
+        let may_be_manifest = is_manifest_or_kustomization(name) && !is_of_sops;
         if may_be_manifest || sides.is_empty() || self.masked().is_err() {
             return false;
         }
+        // YAML without objects is in no namespace.
+        let can_plan =
+            |directory: &DirectoryTarget| !is_of_sops || directory.covers_cluster_scoped();
         environments_of(&deployers(config, &self.path)).len() > 1
-            || owners(config, &self.path).iter().all(|owner| owner.directory.is_none())
+            || !owners(config, &self.path).iter().any(|owner| owner.directory.is_some_and(can_plan))
     }
 
     /// No other binary file is signed by its digests: `kubectl` reads UTF-16, which would take objects
