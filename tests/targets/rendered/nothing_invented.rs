@@ -462,3 +462,14 @@ fn an_archived_chart_is_not_rendered() {
     let text = review(&team, "mkdir 00_archive; git mv web 00_archive");
     assert!(text.contains("1 to destroy") && !text.contains("to add"), "{text}");
 }
+
+#[test]
+fn a_sample_beside_an_overlay_is_text() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "namePrefix: shop-\nresources: [a.yaml]\n"),
+        ("app/a.yaml", &config_map("a")),
+        ("samples/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "sed -i s/uploads/pictures/ samples/claim.yaml");
+    assert!(text.contains("pictures") && !text.contains("DATA-LOSS"), "{text}");
+}

@@ -116,7 +116,10 @@ fn beside_other_targets(
     let largest: BTreeSet<&str> = folders
         .into_iter()
         .filter(|folder| {
-            !folder.is_empty() && !is_sample(folder.get(scope.len()..).unwrap_or_default())
+            let below = folder.get(scope.len()..).unwrap_or_default();
+            // Kubebuilder keeps loose manifests there. An overlay of that name is still built.
+            let is_of_samples = below.split('/').any(|name| name == "samples");
+            !folder.is_empty() && !is_sample(below) && !is_of_samples
         })
         .filter(|folder| search.is_apart(folder) && !is_in_module(folder))
         .filter_map(|folder| ancestors(folder).take_while(is_free).take_while(has_no_module).last())
