@@ -66,7 +66,7 @@ pub enum NeedsSignature {
     Selector(String),
     /// A chart or a substitution asks the cluster, which a build cannot do.
     #[error(
-        "the edit changes an input of {0}, whose templates also read the cluster (through `lookup`, `.Capabilities`, the state of the release or a variable), and the check cannot render what they do there"
+        "{0} is part of the change, and the check cannot rule out that its objects depend on the cluster (through `lookup`, `.Capabilities`, the state of the release or a variable)"
     )]
     DependsOnCluster(String),
     /// Nobody can tell what the new values of a secret do.

@@ -46,7 +46,7 @@ fn assert_order(text: &str, parts: &[&str]) {
 fn the_comment_status_and_approve_say_one_sentence() {
     let team = team_with_refs();
     team.says("rm manifests/claim.yaml; check", 10, "data_loss");
-    let verdict = "Needs 2 signatures (alice and bob), because PersistentVolumeClaim shop/data may lose data in prod.";
+    let verdict = "Needs 2 signatures (alice and bob), because it deletes PersistentVolumeClaim shop/data in prod, and the plan does not show that its data is kept.";
     let text = comment(&team);
     assert!(text.lines().nth(1).unwrap().contains("DATA-LOSS"), "{text}");
     assert_order(
@@ -58,7 +58,8 @@ fn the_comment_status_and_approve_say_one_sentence() {
     team.says("git clean -qfd; cs status --requests", 0, verdict);
     team.says(&format!("{SIGN}sign bob --accept data_loss"), 0, verdict);
 
-    let verdict = "Needs 1 more signature (alice), because PersistentVolumeClaim shop/data";
+    let verdict =
+        "Needs 1 more signature (alice), because it deletes PersistentVolumeClaim shop/data";
     team.says("check", 10, "data_loss");
     assert_order(&comment(&team), &[verdict, "- Approved by bob."]);
     team.says("git clean -qfd; cs status --requests", 0, verdict);

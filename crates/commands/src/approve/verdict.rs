@@ -306,6 +306,8 @@ fn danger(
             )
         } else if assessment.is_unexamined_deletion() && change.after.is_null() {
             format!("it deletes {name}{in_place}, and no rule knows what is lost")
+        } else if change.after.is_null() {
+            format!("it deletes {name}{in_place}, and the plan does not show that its data is kept")
         } else {
             format!("{name} may lose data{in_place}")
         };
