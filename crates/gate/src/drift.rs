@@ -8,6 +8,7 @@ use countersign_core::document::denial::Denial;
 use countersign_core::document::ids::Digest;
 use countersign_core::error_chain::to_line;
 use countersign_manifest::document::proposal::Proposal;
+use countersign_plan::built::marks::with_marks_of;
 use countersign_plan::{Plan, Risk, live_text, rebase};
 use countersign_policy::verdict::{ApprovalRequirement, Finding, Verdict};
 use countersign_project::trusted::Trusted;
@@ -191,7 +192,11 @@ fn plan_on_newer_base(plan: &Plan, moved: &[String], live: &dyn Preview) -> Opti
     }
     let mut edits = document.effect.files().to_vec();
     for edit in edits.iter_mut().filter(|edit| moved.contains(&edit.path)) {
-        *edit = rebase::edit_leading_to(edit, &live.file_text(&edit.path)?)?;
+        let mut merged = live.file_text(&edit.path)?;
+        if document.effect.target.is_entry_point() {
+            merged = with_marks_of(&merged, edit.after.as_ref()?).into_owned();
+        }
+        *edit = rebase::edit_leading_to(edit, &merged)?;
     }
     let replace = document.proposal.operations.first()?.replace;
     let names = ProposalMetadata::from_proposal(&document.proposal);

@@ -83,3 +83,31 @@ fn the_value_of_a_built_secret_can_change_and_stays_out_of_the_diff_of_its_sourc
         team.says("approve bob; check", 0, "may be merged");
     }
 }
+
+#[test]
+fn the_marks_of_a_comparison_make_no_merged_plan_stale() {
+    let applications = stream(&[
+        object("Kustomization", "first", "{path: ./first}"),
+        object("Kustomization", "second", "{path: ./second}"),
+    ]);
+    let secret =
+        "{apiVersion: v1, kind: Secret, metadata: {name: db, namespace: shop}, stringData: {a: b}}";
+    let files = [
+        ("cluster/all.yaml", &*applications),
+        ("first/api.yaml", &deployment("api")),
+        ("first/web.yaml", &deployment("web")),
+        ("first/secret.yaml", secret),
+        ("second/cart.yaml", &deployment("cart")),
+    ];
+    let team = team("flux", "", &files);
+    let land = "land; git clean -qfd; cs drift";
+
+    // Another path gives the same objects. Meanwhile, main changes another field of that application.
+    team.ok("mv first third; sed -i s,./first,./third, cluster/all.yaml; check || approve bob");
+    team.ok(&format!("branch two; sed -i 's/^  name: first/  labels: {{team: shop}}\\n&/' cluster/all.yaml; check || approve bob; {land}"));
+    team.ok(&format!("git switch -q one; git merge -q -m Update main; check; {land}"));
+
+    // These objects stay as they are, and get another owner.
+    team.ok("branch three; mv third/{web,secret}.yaml second; check || ACCEPT=--accept=data_loss approve bob");
+    team.ok(&format!("check; {land}; cs audit --rebuild"));
+}

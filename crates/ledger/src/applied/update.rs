@@ -12,6 +12,7 @@ use countersign_manifest::document::receipt::{Fate, Outcome, Receipt, ReceiptIte
 use countersign_manifest::template::diff::stack_ref;
 use countersign_manifest::template::nested;
 use countersign_manifest::{Limits, mask, read, secret_values};
+use countersign_plan::built::marks::without_marks;
 use countersign_project::config::Target;
 use countersign_project::custody::masked::Masker;
 use countersign_project::files::line_endings::crlf_to_lf;
@@ -166,6 +167,9 @@ impl Record {
             let text = masked.and_then(renumbered).or_else(|| file.after.clone());
             let state = match text {
                 Some(text) if holds_secret(&text) => {
+                    // Nobody could take the marks of a build out of a digest.
+                    let has_marks = applied.plan.effect.target.is_entry_point();
+                    let text = if has_marks { without_marks(text) } else { text };
                     State::SecretFile(Digest::of(&crlf_to_lf(text.into_bytes())))
                 }
                 text => State::File(text),

@@ -1,8 +1,12 @@
 //! The annotations by which a build tells what happens to an object beyond its diff.
 
+use std::borrow::Cow;
+
 use countersign_core::document::ids::Pointer;
+use countersign_manifest::emit;
+use countersign_manifest::kustomization::first_document;
 use countersign_risk::objects::object_fields::annotation;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// Marks an application or source whose objects are all in the plan. See [`Listed`].
 pub const OBJECTS_LISTED: &str = "countersign.invalid/objects-listed";
@@ -30,6 +34,41 @@ pub fn remove_annotations(object: &mut Value, names: &[&str]) {
     if annotations.is_empty() {
         metadata.remove("annotations");
     }
+}
+
+/// A built manifest with the marks of its `planned` version. Marks come from the comparison of two builds,
+/// so the build of one commit has none.
+pub fn with_marks_of<'b>(built: &'b str, planned: &str) -> Cow<'b, str> {
+    let marked = parse_marked(planned).and_then(|planned| {
+        let mut object = first_document(built.as_bytes()).ok()??;
+        let metadata = object.get_mut("metadata")?.as_object_mut()?;
+        let own = metadata.get("annotations").and_then(Value::as_object);
+        let mut annotations = own.cloned().unwrap_or_default();
+        let of_plan = planned.pointer("/metadata/annotations")?;
+        for name in ALL {
+            annotations.extend(of_plan.get(name).map(|mark| (name.to_owned(), mark.clone())));
+        }
+        metadata.insert("annotations".to_owned(), json!(annotations));
+        Some(emit::document(&object))
+    });
+    marked.map_or(Cow::Borrowed(built), Cow::Owned)
+}
+
+/// A planned manifest without its marks.
+pub fn without_marks(planned: String) -> String {
+    let Some(mut object) = parse_marked(&planned) else { return planned };
+    remove_annotations(&mut object, &ALL);
+    emit::document(&object)
+}
+
+/// `None` unless the manifest has a mark.
+fn parse_marked(text: &str) -> Option<Value> {
+    if !ALL.iter().any(|mark| text.contains(mark)) {
+        return None;
+    }
+    let object = first_document(text.as_bytes()).ok()??;
+    let annotations = object.pointer("/metadata/annotations")?;
+    ALL.iter().any(|mark| annotations.get(mark).is_some()).then_some(object)
 }
 
 /// The application in an object's [`OWNER`] mark.

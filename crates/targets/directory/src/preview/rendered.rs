@@ -1,13 +1,15 @@
 //! Manifests that Kustomize or Helm have built, one object per file. They exist only in memory, and
 //! are never changed, because the deployment tool builds the sources again.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use countersign_core::error_chain;
 use countersign_gate::observe::{DriftInput, ObserveError, Preview, TargetError};
-use countersign_ledger::applied::Drift;
+use countersign_ledger::applied::{Drift, State};
 use countersign_manifest::document::effect::{FileChange, Renderer};
 use countersign_manifest::document::proposal::Proposal;
+use countersign_plan::built::marks::with_marks_of;
 use countersign_plan::built::records::{is_unbinding, is_unbinding_path};
 use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
@@ -77,8 +79,22 @@ impl RenderedDirectory<'_> {
 
     /// Whether a built file has its old contents or, with `may_be_changed`, its new ones.
     pub fn is_expected(&self, file: &FileChange, may_be_changed: bool) -> bool {
-        let built = self.built.files.get(&file.path).map(String::as_bytes);
-        is_unbinding(file) || manifest_files::is_expected(file, built, may_be_changed)
+        is_unbinding(file)
+            || [&file.before, &file.after].into_iter().any(|planned| {
+                let built = self.comparable_text(&file.path, planned.as_deref());
+                manifest_files::is_expected(
+                    file,
+                    built.as_deref().map(str::as_bytes),
+                    may_be_changed,
+                )
+            })
+    }
+
+    /// A built file, in the form in which it can equal the text of a plan.
+    fn comparable_text(&self, path: &str, planned: Option<&str>) -> Option<Cow<'_, str>> {
+        let built = self.built.files.get(path)?;
+        let has_marks = self.target.render.is_some_and(|renderer| renderer.is_controller());
+        Some(with_marks_of(built, planned.filter(|_| has_marks).unwrap_or_default()))
     }
 
     /// The built files as they were before `edits`.
@@ -125,8 +141,12 @@ impl Preview for RenderedDirectory<'_> {
     }
 
     fn drift(&self, input: DriftInput<'_>) -> Result<Drift, ObserveError> {
-        let read =
-            |path: &str| Ok(self.built.files.get(path).map(|text| text.clone().into_bytes()));
+        let read = |path: &str| {
+            // `compare_files` has read this entry already, and reports a damaged one.
+            let state = input.record.get(path).ok().flatten().map(|entry| entry.state);
+            let applied = if let Some(State::File(text)) = state { text } else { None };
+            Ok(self.comparable_text(path, applied.as_deref()).map(|text| text.as_bytes().to_vec()))
+        };
         let mut drift = applied::compare_files(self.target, input.record, read)?;
         // A plan has this record only if no object changes, so later plans leave it behind.
         drift.items.retain(|item| item.key != BUILD_INPUTS_FILE && !is_unbinding_path(&item.key));
