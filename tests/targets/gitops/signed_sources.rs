@@ -111,3 +111,15 @@ fn the_marks_of_a_comparison_make_no_merged_plan_stale() {
     team.ok("branch three; mv third/{web,secret}.yaml second; check || ACCEPT=--accept=data_loss approve bob");
     team.ok(&format!("check; {land}; cs audit --rebuild"));
 }
+
+#[test]
+fn a_marked_application_that_the_ledger_knows_by_its_digest_does_not_drift() {
+    let spec = "{source: {path: first}, info: [{name: db, value: 'postgres://shop:calm-heron-42@db/shop'}]}";
+    let mut application = object("Application", "web", spec);
+    application["metadata"]["annotations"] = json!({});
+    let files =
+        [("cluster/all.yaml", &*stream(&[application])), ("first/web.yaml", &deployment("web"))];
+    let team = team("argocd", "", &files);
+    team.ok("mv first second; sed -i s/first/second/ cluster/all.yaml; check || approve bob");
+    team.ok("land; cs drift");
+}

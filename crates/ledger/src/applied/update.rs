@@ -169,7 +169,7 @@ impl Record {
                 Some(text) if holds_secret(&text) => {
                     // Nobody could take the marks of a build out of a digest.
                     let has_marks = applied.plan.effect.target.is_entry_point();
-                    let text = if has_marks { without_marks(text) } else { text };
+                    let text = if has_marks { without_marks(&text).unwrap_or(text) } else { text };
                     State::SecretFile(Digest::of(&crlf_to_lf(text.into_bytes())))
                 }
                 text => State::File(text),

@@ -54,11 +54,13 @@ pub fn with_marks_of<'b>(built: &'b str, planned: &str) -> Cow<'b, str> {
     marked.map_or(Cow::Borrowed(built), Cow::Owned)
 }
 
-/// A planned manifest without its marks.
-pub fn without_marks(planned: String) -> String {
-    let Some(mut object) = parse_marked(&planned) else { return planned };
+/// A manifest without marks. Empty annotations go too, since a marked manifest does not tell whether it had them.
+pub fn without_marks(text: &str) -> Option<String> {
+    let mut object = first_document(text.as_bytes()).ok()??;
     remove_annotations(&mut object, &ALL);
-    emit::document(&object)
+    let metadata = object.get_mut("metadata")?.as_object_mut()?;
+    metadata.retain(|name, value| name != "annotations" || !value.is_null());
+    Some(emit::document(&object))
 }
 
 /// `None` unless the manifest has a mark.

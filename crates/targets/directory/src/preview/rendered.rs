@@ -4,12 +4,13 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use countersign_core::document::ids::Digest;
 use countersign_core::error_chain;
 use countersign_gate::observe::{DriftInput, ObserveError, Preview, TargetError};
 use countersign_ledger::applied::{Drift, State};
 use countersign_manifest::document::effect::{FileChange, Renderer};
 use countersign_manifest::document::proposal::Proposal;
-use countersign_plan::built::marks::with_marks_of;
+use countersign_plan::built::marks::{with_marks_of, without_marks};
 use countersign_plan::built::records::{is_unbinding, is_unbinding_path};
 use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
@@ -97,6 +98,18 @@ impl RenderedDirectory<'_> {
         Some(with_marks_of(built, planned.filter(|_| has_marks).unwrap_or_default()))
     }
 
+    /// A built file, in the form in which it can equal what the ledger has of it.
+    fn text_for_record(&self, path: &str, applied: Option<State>) -> Option<String> {
+        if let Some(State::SecretFile(digest)) = applied
+            && let Some(text) = without_marks(self.built.files.get(path)?)
+            && Digest::of(text.as_bytes()) == digest
+        {
+            return Some(text);
+        }
+        let planned = if let Some(State::File(text)) = applied { text } else { None };
+        self.comparable_text(path, planned.as_deref()).map(Cow::into_owned)
+    }
+
     /// The built files as they were before `edits`.
     fn tree_without(&self, edits: &[FileChange]) -> Result<Tree, ObserveError> {
         Ok(Tree::from_built(&self.built.files, self.target, self.limits, edits)?)
@@ -144,8 +157,7 @@ impl Preview for RenderedDirectory<'_> {
         let read = |path: &str| {
             // `compare_files` has read this entry already, and reports a damaged one.
             let state = input.record.get(path).ok().flatten().map(|entry| entry.state);
-            let applied = if let Some(State::File(text)) = state { text } else { None };
-            Ok(self.comparable_text(path, applied.as_deref()).map(|text| text.as_bytes().to_vec()))
+            Ok(self.text_for_record(path, state).map(String::into_bytes))
         };
         let mut drift = applied::compare_files(self.target, input.record, read)?;
         // A plan has this record only if no object changes, so later plans leave it behind.
