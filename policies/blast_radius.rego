@@ -76,7 +76,7 @@ exceeded contains {"id": "too_many_changes", "msg": msg, "setting": "max_changes
 	at_most.max_changes > settings.max_changes
 	changes > settings.max_changes
 	msg := sprintf(
-		"%d objects change, more than %d (settings.max_changes)",
+		"%d changes count against the limit of %d (settings.max_changes)",
 		[changes, settings.max_changes],
 	)
 }
@@ -85,7 +85,7 @@ exceeded contains {"id": "too_many_deletes", "msg": msg, "setting": "max_deletes
 	at_most.max_deletes > settings.max_deletes
 	removals > settings.max_deletes
 	msg := sprintf(
-		"%d objects are removed or replaced, more than %d (settings.max_deletes)",
+		"%d removals or replacements count against the limit of %d (settings.max_deletes)",
 		[removals, settings.max_deletes],
 	)
 }

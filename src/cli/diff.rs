@@ -1,6 +1,7 @@
 //! `countersign diff`
 
 mod history;
+mod installers;
 mod report;
 mod targets;
 

@@ -131,9 +131,7 @@ impl Edit {
         match find_places(file, &old).as_slice() {
             // Whole lines may be quoted at another indentation.
             [] => FileDiff::replacing(&old, &new).apply(file).map_err(|error| match error {
-                EditError::Unclear(why) if why.contains("fits at") => {
-                    Misfit::Ambiguous("at another indentation".to_owned())
-                }
+                EditError::Ambiguous(_) => Misfit::Ambiguous("at another indentation".to_owned()),
                 EditError::Unclear(_) | EditError::DoesNotFit(_) => Misfit::Absent,
             }),
             [place] => {

@@ -14,11 +14,13 @@ pub struct Indent {
     pub list: usize,
     /// From a dash to the item's content.
     pub item: usize,
+    /// A list of scalars that is no wider than this stays on the line of its key.
+    pub inline_list: usize,
 }
 
 impl Default for Indent {
     fn default() -> Self {
-        Self { map: 2, list: 2, item: 2 }
+        Self { map: 2, list: 2, item: 2, inline_list: 0 }
     }
 }
 
@@ -43,6 +45,13 @@ pub fn document_with_indent(value: &Value, indent: Indent) -> String {
 fn has_entries(value: &Value) -> bool {
     value.as_object().is_some_and(|map| !map.is_empty())
         || value.as_array().is_some_and(|list| !list.is_empty())
+}
+
+fn is_short_list(value: &Value, width: usize) -> bool {
+    let is_plain =
+        |item: &Value| !has_entries(item) && !item.as_str().is_some_and(|text| text.contains('\n'));
+    value.as_array().is_some_and(|items| items.len() < width && items.iter().all(is_plain))
+        && flow(value).len() <= width
 }
 
 fn write_flow_line(value: &Value, out: &mut String) {
@@ -111,7 +120,7 @@ fn write_entries(value: &Value, first: usize, column: usize, indent: Indent, out
 
 /// Writes the value for a key at `column`, including the final newline.
 pub fn write_after_colon(value: &Value, column: usize, indent: Indent, out: &mut String) {
-    if has_entries(value) {
+    if has_entries(value) && !is_short_list(value, indent.inline_list) {
         out.push('\n');
         let step = if value.is_object() { indent.map } else { indent.list };
         return write_collection(value, column + step, indent, out);

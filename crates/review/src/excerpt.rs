@@ -49,16 +49,6 @@ pub(super) fn is_readable(text: &str) -> bool {
     text.chars().count() <= MAX_READABLE_CHARS && base64_runs.all(|run| run.len() <= MAX_PART_CHARS)
 }
 
-/// The start of encoded data, which is the same in all its excerpts. Other text stays whole.
-pub(super) fn comparable_part(text: &str) -> &str {
-    let is_excerpt = text.contains('…') && text.contains(" characters]");
-    if is_excerpt || (is_long(text) && !is_readable(text)) {
-        text.get(..prefix_end(text, CONTEXT_CHARS)).unwrap_or(text)
-    } else {
-        text
-    }
-}
-
 /// Excerpts an unchanged line: only its start, if it is long.
 pub(super) fn prefix(text: &str) -> Excerpt {
     let most = if is_long(text) { MAX_COLUMNS / 4 } else { usize::MAX };

@@ -262,7 +262,10 @@ pub(super) fn needs_lines(value: &Value) -> bool {
 pub(super) fn to_text(value: &Value) -> String {
     abbreviate_masks(&match value.as_str().filter(|text| text.contains('\n')) {
         Some(text) => text.to_owned(),
-        None => emit::document(&expand_json(value)),
+        None => {
+            let indent = emit::Indent { inline_list: MAX_INLINE_BYTES, ..Default::default() };
+            emit::document_with_indent(&expand_json(value), indent)
+        }
     })
 }
 

@@ -209,6 +209,9 @@ impl Report<'_> {
                 gaps.push(Gap { lead: "Not rendered", details, advice: "" });
             }
         }
+        for details in self.diff.assumptions.iter().take(MAX_LISTED).cloned() {
+            gaps.push(Gap { lead: "Assumed", details, advice: "" });
+        }
         for details in self.diff.warnings.iter().take(MAX_LISTED).cloned() {
             gaps.push(Gap { lead: "WARNING", details, advice: "" });
         }
@@ -260,6 +263,7 @@ impl Report<'_> {
             "reviews": reviews,
             "errors": failures,
             "warnings": masked(&diff.warnings),
+            "assumptions": masked(&diff.assumptions),
             "notBuilt": masked(&diff.build_notes),
             "notDownloaded": diff.missing_downloads,
             "notExamined": diff.not_examined,

@@ -22,6 +22,8 @@ use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
 use serde_json::json;
 
+use super::installers;
+
 /// The targets of one side of a change.
 struct Side {
     files: RepositoryFiles,
@@ -77,6 +79,13 @@ impl Discovered {
 
     /// Adds what the search has to say.
     pub(super) fn report_to(self, diff: &mut Diff) {
+        for proposal in diff.drafts.iter().map(|draft| &draft.plan.document().proposal) {
+            if let Ok(target) = self.config.target(&proposal.environment, &proposal.target)
+                && let Some(directory) = target.as_directory()
+            {
+                diff.assumptions.extend(installers::assumption(directory, &self.files));
+            }
+        }
         diff.failures.extend(self.failure);
         diff.build_notes.extend(self.notes);
         let unfollowed = releases_without_chart(diff);

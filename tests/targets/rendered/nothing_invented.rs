@@ -473,3 +473,53 @@ fn a_sample_beside_an_overlay_is_text() {
     let text = review(&team, "sed -i s/uploads/pictures/ samples/claim.yaml");
     assert!(text.contains("pictures") && !text.contains("DATA-LOSS"), "{text}");
 }
+
+#[test]
+fn the_review_says_that_an_installer_may_set_other_values() {
+    let team =
+        without_project(&[("charts/web/Chart.yaml", CHART), ("charts/web/templates/a.yaml", SIZE)]);
+    let text = review(&team, "echo 'size: 1' >charts/web/values.yaml");
+    assert!(!text.contains("Assumed"), "{text}");
+    let release = r#"resource "helm_release" "web" { chart = "${path.root}/../charts/web" }"#;
+    team.ok(&format!("mkdir infra; echo '{release}' >infra/main.tf; save"));
+    let text = review(&team, "echo 'size: 2' >charts/web/values.yaml");
+    let assumption = "Assumed: charts/web/ is deployed with its default values; infra/main.tf";
+    assert!(text.contains(assumption), "{text}");
+}
+
+#[test]
+fn a_source_that_moves_into_a_list_deploys_nothing_else() {
+    let root = application("path: app, targetRevision: HEAD");
+    let team = without_project(&[("root/app.yaml", &root), ("app/a.yaml", &config_map("a"))]);
+    let text = review(&team, "sed -i 's/source: /sources: [/; s/HEAD}/HEAD}]/' root/app.yaml");
+    assert!(text.contains("sources") && !text.contains("deploys another"), "{text}");
+}
+
+#[test]
+fn the_first_class_of_a_claim_is_refused_only_under_a_condition() {
+    let claim = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: a}\n\
+        spec:\n  accessModes: [ReadWriteOnce]\n  resources: {requests: {storage: 1Gi}}\n";
+    let team = without_project(&[("app/claim.yaml", claim)]);
+    let (_, json) =
+        team.run("echo '  storageClassName: fast' >>app/claim.yaml; cs -q diff -o json");
+    assert!(json.contains("if the claim has another class by default"), "{json}");
+}
+
+#[test]
+fn a_new_object_without_a_name_will_not_apply() {
+    let manifest = config_map("a");
+    let root = application("path: web");
+    let files = [
+        ("web/templates/a.yaml", manifest.as_str()),
+        ("web/Chart.yaml", CHART),
+        ("root/app.yaml", &root),
+    ];
+    for count in 1..=files.len() {
+        let team = without_project(&files[..count]);
+        let text = review(
+            &team,
+            r#"printf 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ""}\n' >web/templates/b.yaml"#,
+        );
+        assert!(text.starts_with("WILL NOT APPLY") && text.contains("is empty"), "{count}: {text}");
+    }
+}

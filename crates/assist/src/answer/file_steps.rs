@@ -151,10 +151,13 @@ impl Resolver<'_, '_, '_> {
                 ));
             }
             let Some((path, current, result)) = fits.pop() else { continue };
-            let text =
-                result.map_err(|(EditError::DoesNotFit(why) | EditError::Unclear(why))| {
+            let text = result.map_err(
+                |(EditError::DoesNotFit(why)
+                 | EditError::Unclear(why)
+                 | EditError::Ambiguous(why))| {
                     self.refuse(format!("{path}: {why}"), "give more lines of context")
-                })?;
+                },
+            )?;
             diff.ensure_complete(self.line, &current).map_err(|problem| self.problem(problem))?;
             if let Some(typed) = &diff.renamed {
                 self.edit_file(&path, None)?;

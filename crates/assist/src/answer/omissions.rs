@@ -30,9 +30,11 @@ impl Resolver<'_, '_, '_> {
     ) -> Result<Value, WorkflowError> {
         let current = emit::document(object);
         let fit = yaml::read("", &current, &emit::document(manifest), &Wording::default());
-        let fit = fit.map_err(|(EditError::DoesNotFit(why) | EditError::Unclear(why))| {
-            self.refuse(format!("{shown}: {why}"), GIVE_A_PATCH)
-        })?;
+        let fit = fit.map_err(
+            |(EditError::DoesNotFit(why) | EditError::Unclear(why) | EditError::Ambiguous(why))| {
+                self.refuse(format!("{shown}: {why}"), GIVE_A_PATCH)
+            },
+        )?;
         let candidates = [Candidate {
             path: shown.to_owned(),
             current,

@@ -274,7 +274,9 @@ impl Resolver<'_, '_, '_> {
             match self.try_file(block, &path, is_named) {
                 Ok(candidate) if candidate.is_anchored || is_named => fits.push(candidate),
                 Ok(_) | Err(EditError::DoesNotFit(_)) => {}
-                Err(EditError::Unclear(why)) => unclear = unclear.or(Some((path, why))),
+                Err(EditError::Unclear(why) | EditError::Ambiguous(why)) => {
+                    unclear = unclear.or(Some((path, why)))
+                }
             }
         }
         if let Some((path, why)) = unclear {

@@ -204,11 +204,12 @@ impl PullRequestCheck {
             error = error
                 .because(summary(plan, refusal))
                 .because_all(causes.take(5).map(|cause| format!("  {cause}")));
-            // Nobody should be asked to approve a plan that is stale.
-            let is_stale = plan_errors.iter().any(|(other, error)| {
-                other.name() == plan.name() && error.code() == Code::PlanStale
+            // Nobody can approve a stale plan, and the hint of a denial says whether anybody can.
+            let has_other_obstacle = plan_errors.iter().any(|(other, error)| {
+                other.name() == plan.name()
+                    && matches!(error.code(), Code::PlanStale | Code::PolicyDenied)
             });
-            if !is_stale || refusal.code() != Code::ApprovalRequired {
+            if !has_other_obstacle || refusal.code() != Code::ApprovalRequired {
                 error = refusal.hints().iter().cloned().fold(error, WorkflowError::hint);
             }
         }

@@ -84,6 +84,8 @@ pub struct Diff {
     pub failures: Vec<WorkflowError>,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
     pub build_notes: BTreeSet<String>,
+    /// How discovered targets were rendered that a program may deploy in another way. Untrusted text.
+    pub assumptions: BTreeSet<String>,
     /// The warnings about targets in which no built file changes, so that no draft has them. A misspelt
     /// value is such a case. Untrusted text.
     pub warnings: BTreeSet<String>,

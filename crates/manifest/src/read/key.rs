@@ -46,7 +46,7 @@ impl Reader<'_> {
         }
         let message = match how {
             Some(how) => format!("the name{} is {how}", self.quote_for_message(text)),
-            None => "a name of a member that is not a text".to_owned(),
+            None => "a key that is not a string".to_owned(),
         };
         let quoted = double_quoted(text);
         let hint = match resolved {
@@ -67,7 +67,7 @@ impl Reader<'_> {
         };
         self.set_key(Key::Name(name, at), span);
         if !good {
-            self.report("a name of a member that is not a text", "quote it", span);
+            self.report("a key that is not a string", "quote it", span);
         }
     }
 

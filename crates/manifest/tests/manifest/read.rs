@@ -68,8 +68,8 @@ fn hazards_are_refused_by_name_and_place_with_what_to_write() {
         ("? [a]\n: 1\n", "a list or map as the name"),
         ("y: a\n", "the name `y` is a boolean in YAML 1.1"),
         ("y: a\n", "(write \"true\", or \"y\" if that is meant)"),
-        ("1.10: a\n", "not a text (write \"1.1\", or \"1.10\" if that is meant)"),
-        ("~: a\n", "a name of a member that is not a text"),
+        ("1.10: a\n", "not a string (write \"1.1\", or \"1.10\" if that is meant)"),
+        ("~: a\n", "a key that is not a string"),
         (
             "a: &x {b: 1}\nc: {b: 2, <<: *x}\n",
             "`<<` merges the key `b`, which is already set above",

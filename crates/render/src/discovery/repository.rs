@@ -164,7 +164,7 @@ pub fn ancestors(path: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The [`ancestors`] of a path, and then the root, which is the empty path.
-pub(crate) fn ancestors_and_root(path: &str) -> impl Iterator<Item = &str> {
+pub fn ancestors_and_root(path: &str) -> impl Iterator<Item = &str> {
     ancestors(path).filter(|above| !above.is_empty()).chain([""])
 }
 

@@ -161,7 +161,7 @@ pub fn find(effect: &Effect, origin: &Origin, replace: Consent) -> Result<Findin
     if !effect.target.is_text() || effect.target.is_rules() {
         return Ok(Findings::default());
     }
-    let sources = Sources::read(origin)?;
+    let sources = Sources::read(origin, effect.target.folder().unwrap_or_default())?;
     let mut errors = Vec::new();
     for fault in &origin.report.faults {
         let (file, line) = sources.locate_fault(fault)?.unwrap_or_default();

@@ -88,9 +88,18 @@ impl Examiner<'_> {
         let object = &*change.after;
         let form = self.form_of_object(object);
         let mut refusals = self.refusals(earlier_version(self.effect, change), object, form)?;
+        // A build appends this to the prefix of a generated name, and here there is no prefix.
+        if text(object, "/metadata/name") == format!("{UNKNOWN}suffix") && is_for_a_cluster(object)
+        {
+            if change.before.is_null() {
+                refusals.push(missing_name());
+            } else {
+                self.warn(object, "is shown under a placeholder", vec![missing_name()]);
+            }
+        }
         if replace == Consent::Refused && form != Form::Patch && !self.is_recreated(object) {
             let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
-            refusals.extend(changed.map(immutable_field));
+            refusals.extend(changed.map(|path| immutable_field(path, &change.before)));
         }
         for refusal in refusals {
             let place = self.sources.locate_field(object, &refusal.pointer);
@@ -119,11 +128,18 @@ impl Examiner<'_> {
     fn examine_identities(&mut self, file: &Change) -> Result<(), WorkflowError> {
         let old = edited_file::other_documents(&file.id, &file.before);
         for object in edited_file::other_documents(&file.id, &file.after) {
-            // The name of a patch can be a pattern, or of no importance.
-            if !is_for_a_cluster(object) || self.form_of_object(object) == Form::Patch {
+            if old.iter().any(|old| is_same_object(old, object)) {
                 continue;
             }
-            if old.iter().any(|old| is_same_object(old, object)) {
+            // The name of a patch can be a pattern, or of no importance.
+            let may_be_patch = self.effect.target.is_edits()
+                || self.patch_files.as_ref().is_some_and(|patches| !patches.is_empty());
+            if lacks_name(object) && !may_be_patch {
+                let refusal = missing_name();
+                let place = self.sources.locate_field(object, &refusal.pointer);
+                self.errors.push(error(object, String::new(), &refusal, place));
+            }
+            if !is_for_a_cluster(object) || self.form_of_object(object) == Form::Patch {
                 continue;
             }
             let mut refusals = Vec::new();
@@ -292,12 +308,36 @@ fn is_same_object(old: &Value, new: &Value) -> bool {
     identity.iter().all(|field| text(old, field) == text(new, field))
 }
 
-fn immutable_field(pointer: &Pointer) -> Mismatch {
+fn immutable_field(pointer: &Pointer, before: &Value) -> Mismatch {
+    // A claim without a class can get one, but most clusters have given it their default.
+    let may_be_unset =
+        pointer.as_str() == "/spec/storageClassName" && before.pointer(pointer.as_str()).is_none();
+    let condition = if may_be_unset { " if the claim has another class by default" } else { "" };
     Mismatch {
         pointer: pointer.clone(),
-        message: "is immutable, so the API server refuses the update".to_owned(),
+        message: format!("is immutable, so the API server refuses the update{condition}"),
         hint: "give the object a new name, or have it deleted and created again".to_owned(),
         is_omission: false,
+    }
+}
+
+/// Whether an object of a built-in kind has no name, or one that YAML reads as a number or a boolean.
+fn lacks_name(object: &Value) -> bool {
+    // A template such as `{{ name }}` reads as a map.
+    let is_template = object.pointer("/metadata/name").is_some_and(Value::is_object);
+    schema::is_known(object)
+        && !is_template
+        && !text(object, "/kind").ends_with("List")
+        && text(object, "/metadata/name").is_empty()
+        && text(object, "/metadata/generateName").is_empty()
+}
+
+fn missing_name() -> Mismatch {
+    Mismatch {
+        pointer: Pointer::default().join("metadata").join("name"),
+        message: "is empty or not a string".to_owned(),
+        hint: "set it, in quotes if it looks like a number or a boolean".to_owned(),
+        is_omission: true,
     }
 }
 
@@ -329,6 +369,7 @@ pub(super) fn warning(object: &Value, effect: &str, mismatch: &Mismatch) -> Plan
 fn subject(object: &Value) -> String {
     let (kind, name) = (text(object, "/kind"), text(object, "/metadata/name"));
     match text(object, "/metadata/namespace") {
+        _ if name.is_empty() => kind.to_owned(),
         "" => format!("{kind} {name}"),
         namespace => format!("{kind} {namespace}/{name}"),
     }

@@ -111,12 +111,18 @@ impl SourceFile {
 }
 
 impl<'o> Sources<'o> {
-    pub(super) fn read(origin: &'o Origin) -> Result<Self, WorkflowError> {
+    /// A target with a gap also reads the files of other clusters, which may have equal objects. So the files
+    /// whose paths share the most names with its `directory` come first.
+    pub(super) fn read(origin: &'o Origin, directory: &str) -> Result<Self, WorkflowError> {
         let Some(repository) = origin.repository.as_deref() else {
             return Ok(Self { files: Vec::new(), changed_count: 0, repository: None });
         };
         let mut edited = origin.sources.clone();
         edited.retain(|source| source.after.is_some() && is_text_name(&source.path));
+        edited.sort_by_key(|source| {
+            let is_in_path = |name: &str| source.path.split('/').any(|own| own == name);
+            directory.split('/').filter(|name| !is_in_path(name)).count()
+        });
         let old = repository.texts(edited.iter().map(|source| source.before.as_ref()))?;
         let new = repository.texts(edited.iter().map(|source| source.after.as_ref()))?;
         let files = edited.into_iter().zip(old).zip(new).map(|((source, before), after)| {

@@ -7,10 +7,10 @@ use countersign_plan::diff::Side;
 use super::group_by;
 use super::object::Part;
 use super::row_values::RowValues;
-use crate::excerpt::comparable_part;
+use crate::excerpt;
 use crate::span::{Span, comma_list};
 use crate::text_diff::{DiffLine, texts_on};
-use crate::{Detail, labels};
+use crate::{Detail, Untrusted, labels};
 
 /// More lines of comments than this are counted.
 const MAX_COMMENTS: usize = 40;
@@ -19,41 +19,62 @@ const MAX_COMMENTS: usize = 40;
 const DIRECTIVES: [&str; 5] =
     ["yaml-language-server:", "yamllint ", "renovate:", "Source: ", "{\"$"];
 
+/// A longer line of code is named by its key alone.
+const MAX_PLACE_BYTES: usize = 50;
+
+/// Lines of comments that follow each other.
+#[derive(Default, PartialEq, Eq, Hash)]
+pub(super) struct Comment {
+    lines: Vec<String>,
+    /// The code beside or below them, if the diff has it.
+    place: Option<String>,
+}
+
 /// The comments on added lines that no removed line had, and no row has.
-pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<String> {
+pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<Comment> {
     let is_new_file = !lines.iter().any(DiffLine::is_header);
     let mut removed: BTreeSet<&str> =
-        texts_on(Side::Before, lines).filter_map(comment_in).map(comparable_part).collect();
+        texts_on(Side::Before, lines).filter_map(comment_in).collect();
     // A line that is commented out is no remark.
-    removed.extend(texts_on(Side::Before, lines).map(str::trim).map(comparable_part));
+    removed.extend(texts_on(Side::Before, lines).map(str::trim));
     let is_remark = |comment: &&str| {
         let is_directive = DIRECTIVES.iter().any(|start| comment.starts_with(start));
-        let is_known = removed.contains(comparable_part(comment)) || rows.have_comment(comment);
+        let is_known = removed.contains(comment) || rows.have_comment(comment);
         comment.contains(char::is_alphanumeric) && !(is_known || (is_new_file && is_directive))
     };
     let mut comments = Vec::new();
-    let mut is_continued = true;
+    let mut current = Comment::default();
     for line in lines {
-        let comment = match line {
+        let (side, text) = match line {
             DiffLine::Text(Side::Before, ..) => continue,
-            // Beside a hidden value, a comment may well have its predecessor.
-            DiffLine::Text(Side::After, _, text) if !text.contains("(secret ") => comment_in(text),
-            DiffLine::Text(..) | DiffLine::Meta(_) => None,
+            DiffLine::Text(side, _, text) => (*side, text.as_str()),
+            DiffLine::Meta(_) => (Side::Both, ""),
         };
-        match comment.filter(is_remark) {
-            // Lines that do not follow each other must not read as one sentence.
-            Some(comment) if !is_continued && !comments.is_empty() => {
-                comments.push(format!("… {comment}"))
-            }
-            Some(comment) => comments.push(comment.to_owned()),
-            None => {
-                is_continued = false;
-                continue;
-            }
+        // Beside a hidden value, a comment may well have its predecessor.
+        let is_new = side == Side::After && !text.contains("(secret ");
+        let remark = comment_in(text).filter(is_remark).filter(|_| is_new);
+        current.lines.extend(remark.map(|remark| match excerpt::is_readable(remark) {
+            true => remark.to_owned(),
+            false => excerpt::prefix(remark).text,
+        }));
+        let code = without_comment(text).trim();
+        let goes_on = code.is_empty() && (remark.is_some() || text.trim() == "#");
+        if !goes_on && !current.lines.is_empty() {
+            current.place = place_of(code);
+            comments.push(std::mem::take(&mut current));
         }
-        is_continued = true;
+    }
+    if !current.lines.is_empty() {
+        comments.push(current);
     }
     comments
+}
+
+/// `None` for a line that tells no place, such as the first of a document.
+fn place_of(code: &str) -> Option<String> {
+    let code = code.trim_start_matches("- ").trim_end_matches(':');
+    let key = code.split(": ").next().filter(|key| !matches!(*key, "" | "---" | "apiVersion"))?;
+    [code, key].into_iter().find(|place| place.len() <= MAX_PLACE_BYTES).map(str::to_owned)
 }
 
 pub(super) fn comment_in(line: &str) -> Option<&str> {
@@ -72,20 +93,34 @@ pub(super) fn without_comment(line: &str) -> &str {
     start.and_then(|(at, _)| line.get(..at)).unwrap_or(line)
 }
 
-/// One note for the comments of each file, or of the files that have the same.
-pub(super) fn comment_notes(comments: Vec<(Vec<String>, &String)>, detail: Detail) -> Vec<Part> {
+/// One note for each comment. The first of a file names that file, and others with the same comments.
+pub(super) fn comment_notes(comments: Vec<(Vec<Comment>, &String)>, detail: Detail) -> Vec<Part> {
     let mut room = detail.limit(MAX_COMMENTS);
     let mut more = 0;
     let mut notes = Vec::new();
-    for (mut texts, paths) in group_by(comments) {
-        more += texts.len().saturating_sub(room);
-        texts.truncate(room);
-        room -= texts.len();
-        if !texts.is_empty() {
-            let mut line = vec![Span::text("Comment in ")];
-            line.extend(comma_list(&paths, detail, |path| Span::name(*path)));
+    for (of_file, paths) in group_by(comments) {
+        let has_several = of_file.len() > 1;
+        for (position, Comment { mut lines, place }) in of_file.into_iter().enumerate() {
+            more += lines.len().saturating_sub(room);
+            lines.truncate(room);
+            room -= lines.len();
+            if lines.is_empty() {
+                continue;
+            }
+            let mut line = vec![Span::text("Comment")];
+            if position == 0 {
+                line.push(Span::text(" in "));
+                line.extend(comma_list(&paths, detail, |path| Span::name(*path)));
+            }
+            if let Some(place) = place.filter(|_| has_several) {
+                line.extend([
+                    Span::text(" (at "),
+                    Span::Untrusted(Untrusted::value(place)),
+                    Span::text(")"),
+                ]);
+            }
             // The diff has escaped the selector that makes a symbol an emoji.
-            let text = texts.join(" ").replace("\\u{fe0f}", "");
+            let text = lines.join(" ").replace("\\u{fe0f}", "");
             line.extend([Span::text(": "), Span::prose(text)]);
             notes.push(Part::Note(line));
         }

@@ -283,7 +283,13 @@ impl<'d> Describer<'d> {
                 keys.retain(|key| !secret.varying_keys.contains(key));
                 other_causes.retain(|field| !field.path.as_str().starts_with("/metadata/"));
             }
+            // A file that is hidden as a whole may be encrypted, and get another ciphertext for the same value.
+            let mut sources = self.page.plan.proposal.sources.iter();
+            let may_be_encrypted = sources.any(edits::is_hidden_manifest);
             let (statement, before_keys) = match other_causes.is_empty() {
+                true if may_be_encrypted => {
+                    ("A hidden value or its ciphertext changes", ", among: ")
+                }
                 true => ("A hidden value changes", ", among: "),
                 false => ("Hidden values may change", ": "),
             };

@@ -29,6 +29,8 @@ const MAX_LINES_IN_ROW: usize = 12;
 pub(super) struct Edit {
     pub(super) path: String,
     pub(super) diff: FileDiff,
+    /// The same hunks without excerpts, if `diff` has any. They are compared with the rows, and not shown.
+    uncut: Option<FileDiff>,
     /// `None` unless the file is new or deleted.
     pub(super) content: Option<Content>,
     reading: Reading,
@@ -70,6 +72,10 @@ impl Content {
 }
 
 impl Edit {
+    fn whole_lines(&self) -> &[DiffLine] {
+        &self.uncut.as_ref().unwrap_or(&self.diff).lines
+    }
+
     /// Whether all that reads the file was rendered.
     pub(super) fn is_rendered(&self) -> bool {
         matches!(self.reading, Reading::Cause | Reading::PossibleCause | Reading::NoEffect)
@@ -179,6 +185,7 @@ pub(super) fn of_plan(
         };
         edits.push(Edit {
             path: edit.path.clone(),
+            uncut: diff.cut.then(|| source_diffs::of_edit(edit, Detail::Full, masker)),
             diff,
             content: Content::of_edit(edit),
             reading,
@@ -194,7 +201,9 @@ pub(super) fn of_plan(
             true | false => continue,
         };
         let (path, diff) = source_diffs::of_whole_file(page.plan, file, detail, masker);
-        edits.push(Edit { path, diff, content: Content::of_file(file), reading });
+        let uncut =
+            diff.cut.then(|| source_diffs::of_whole_file(page.plan, file, Detail::Full, masker).1);
+        edits.push(Edit { path, diff, uncut, content: Content::of_file(file), reading });
     }
     edits
 }
@@ -203,7 +212,7 @@ fn has_comments(file: &FileChange) -> bool {
     file.after.iter().flat_map(|text| text.lines()).any(|line| comment_in(line).is_some())
 }
 
-fn is_hidden_manifest(edit: &SourceEdit) -> bool {
+pub(super) fn is_hidden_manifest(edit: &SourceEdit) -> bool {
     is_manifest_name(&edit.path) && matches!(edit.diff(), SourceContent::Digests { .. })
 }
 
@@ -241,9 +250,11 @@ pub(super) fn unexplained<'e>(
     let mut comments = Vec::new();
     let mut open = Vec::new();
     for (edit, reading) in edits {
-        let hunks = Vec::from_iter(edit.diff.lines.chunk_by(|_, next| !next.is_header()));
-        let (explained, shown): (Vec<&[DiffLine]>, Vec<_>) =
-            hunks.iter().copied().partition(|hunk| match reading {
+        let hunks = split_hunks(edit.whole_lines());
+        let mut explained = Vec::new();
+        let mut shown = Vec::new();
+        for (hunk, as_shown) in hunks.iter().zip(split_hunks(&edit.diff.lines)) {
+            let is_explained = match reading {
                 // Of several hunks or settings, one may set a value that nothing reads.
                 Reading::Cause => {
                     let is_reflected = hunks.len() == 1 || !values.leave_out(hunk);
@@ -258,19 +269,30 @@ pub(super) fn unexplained<'e>(
                 Reading::ModuleCode => values.have_attributes(hunk),
                 Reading::PossibleCause => values.take_fields(hunk),
                 Reading::NoEffect | Reading::OnlyText => false,
-            });
-        comments.push((added_comments(&explained.concat(), &values), &edit.path));
+            };
+            if is_explained {
+                explained.extend_from_slice(hunk);
+            } else {
+                shown.extend_from_slice(as_shown);
+            }
+        }
+        comments.push((added_comments(&explained, &values), &edit.path));
         if !shown.is_empty() {
-            let diff = FileDiff { lines: shown.concat(), ..edit.diff.clone() };
+            let diff = FileDiff { lines: shown, ..edit.diff.clone() };
             open.push(Edit {
                 path: edit.path.clone(),
                 diff,
+                uncut: None,
                 content: edit.content.clone(),
                 reading,
             });
         }
     }
     ShownEdits { edits: open, comments: comment_notes(comments, detail) }
+}
+
+fn split_hunks(lines: &[DiffLine]) -> Vec<&[DiffLine]> {
+    lines.chunk_by(|_, next| !next.is_header()).collect()
 }
 
 /// What several plans together know about the edit of one file.
@@ -280,7 +302,7 @@ fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, R
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)
-            && values.reflect(&edit.diff.lines)
+            && values.reflect(edit.whole_lines())
             && !values.lack_object_of(&edit.diff.lines));
     let mut unrendered = [Reading::OnlyText, Reading::Partial, Reading::ModuleCode].into_iter();
     let otherwise = if is_cause { Reading::Cause } else { edit.reading };
@@ -293,6 +315,7 @@ pub(super) fn unplanned(context: ChangeContext<'_>) -> Vec<Edit> {
     let edits = context.unplanned_edits.iter().map(|edit| Edit {
         path: edit.path.clone(),
         diff: diff_without_digests(edit, context.detail, masker.as_ref()),
+        uncut: None,
         content: Content::of_edit(edit),
         reading: Reading::OnlyText,
     });

@@ -459,6 +459,9 @@ fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
         ];
     }
     if let Some(summary) = context.gap_summary {
+        if !plans.is_empty() {
+            return vec![Span::text(format!("No rendered object shows an effect. {summary}"))];
+        }
         return vec![Span::text("No review of "), subject, Span::text(format!(". {summary}"))];
     }
     let has_noise =

@@ -98,9 +98,11 @@ pub(super) fn danger(
             ("OUTAGE (possible)".to_owned(), worst)
         }
         (Some(word), _) if object.is_conditional => (format!("{word} (possible)"), worst),
-        // A deletion is certain, even where its loss is not.
+        // A deletion is certain, even where its loss is not. But a Secret may hold only what Git has.
         (Some(word @ "DATA-LOSS"), _)
-            if risk.is_only_possible && object.description.verb == Verb::Update =>
+            if risk.is_only_possible
+                && (object.description.verb == Verb::Update
+                    || object.change.resource.is_secret()) =>
         {
             (format!("{word} (possible)"), worst)
         }

@@ -3,12 +3,12 @@
 use std::collections::{HashMap, HashSet};
 
 use countersign_manifest::document::json::text;
+use countersign_manifest::{Limits, read};
 use countersign_plan::diff::{self, Segment, Side};
 use serde_json::Value;
 
 use super::comments::{comment_in, without_comment};
 use super::rows::Entry;
-use crate::excerpt::comparable_part;
 use crate::text_diff::{DiffLine, texts_on};
 
 /// A value that comes or goes, with the name of its field. An item of a list has no name.
@@ -24,9 +24,16 @@ impl Assignment {
         Self { is_new, name: name.to_owned(), value: value.to_owned() }
     }
 
-    /// As a row and the excerpt of a line both have it.
-    fn comparable(self) -> Self {
-        Self { value: comparable_part(&self.value).to_owned(), ..self }
+    /// The values inside `[a, b]` or `{a: b}`; empty for a scalar.
+    fn parts(&self) -> Vec<Self> {
+        if !self.value.starts_with(['[', '{']) {
+            return Vec::new();
+        }
+        let mut values = RowValues::default();
+        for document in read::documents(&self.value, &Limits::default()).unwrap_or_default() {
+            values.add(self.is_new, &self.name, &document.value);
+        }
+        values.assignments.into_keys().collect()
     }
 
     /// Reads a line as `name: value` or `name = value`; `None` if it only opens or closes a block, or is
@@ -104,7 +111,7 @@ impl RowValues {
         self.words.extend(words(line).map(str::to_owned));
         self.comments.extend(comment_in(line).map(str::to_owned));
         if let Some(assignment) = Assignment::parse(is_new, line, ':') {
-            *self.assignments.entry(assignment.comparable()).or_default() += 1;
+            *self.assignments.entry(assignment).or_default() += 1;
         }
     }
 
@@ -125,7 +132,7 @@ impl RowValues {
             value.lines().for_each(|line| self.add_line(is_new, line));
         }
         let assignment = Assignment::new(is_new, name, &value);
-        *self.assignments.entry(assignment.comparable()).or_default() += 1;
+        *self.assignments.entry(assignment).or_default() += 1;
     }
 
     /// Whether the rows have a word that a diff adds or removes, and all the values that it replaces.
@@ -209,12 +216,18 @@ impl RowValues {
         let assignments = assignments(lines, ':');
         let mut has_all = !assignments.is_empty();
         for assignment in assignments {
-            match self.assignments.get_mut(&assignment.comparable()) {
-                Some(count @ 1..) => *count -= 1,
-                Some(_) | None => has_all = false,
+            if !self.take(&assignment) {
+                let parts = assignment.parts();
+                has_all &= !parts.is_empty() && parts.iter().all(|part| self.take(part));
             }
         }
         has_all
+    }
+
+    fn take(&mut self, assignment: &Assignment) -> bool {
+        let Some(count @ 1..) = self.assignments.get_mut(assignment) else { return false };
+        *count -= 1;
+        true
     }
 
     /// Whether each changed line of HCL sets an attribute or a value that a row has. Its expression
@@ -259,7 +272,7 @@ fn replaced_values(lines: &[DiffLine]) -> Vec<Assignment> {
             && names.contains(&(!line.is_new, &line.name))
             && !all.contains(&Assignment::new(!line.is_new, &line.name, &line.value))
     });
-    replaced.cloned().map(Assignment::comparable).collect()
+    replaced.cloned().collect()
 }
 
 /// Each with whether it is new.

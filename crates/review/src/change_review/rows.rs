@@ -98,7 +98,10 @@ pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>], places: &Places) ->
         });
     }
     entries.sort_by_cached_key(|entry| {
-        (rank(&entry.first.description), !places.reach_production(&entry.plans))
+        // Of all losses, that of a Secret is most often one that Git can undo.
+        let is_lost_secret =
+            entry.first.change.resource.is_secret() && entry.first.change.after.is_null();
+        (rank(&entry.first.description), !places.reach_production(&entry.plans), is_lost_secret)
     });
     entries
 }

@@ -181,7 +181,8 @@ fn comments_are_not_spliced_and_not_repeated() {
     let sized = |size: &str| json!({"data": {"size": size}});
     let plan = plan("prod", &[update("/ConfigMap/shop/web", sized("small"), sized("large"))]);
     let [text, _] = print(&with_edits(plan, &edits), ChangeContext::default());
-    assert!(text.contains("Comment in a.yaml, b.yaml: \"first remark … second remark\""), "{text}");
+    assert!(text.contains(r#"Comment in a.yaml, b.yaml (at a: 1): "first remark""#), "{text}");
+    assert!(text.contains(r#"Comment (at size: large): "second remark""#), "{text}");
     assert!(!text.contains("hunter2"), "{text}");
 }
 

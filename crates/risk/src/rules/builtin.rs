@@ -49,7 +49,7 @@ static FILES: [BuiltinFile; 34] = [
     rules!("kubernetes": "*/*"),
     rules!("longhorn": "longhorn.io/*"),
     rules!("other-operators": "*.services.k8s.aws/*", "*.cnrm.cloud.google.com/*", "*.crunchydata.com/*",
-        "cluster.x-k8s.io/*", "bitnami.com/*", "*.knative.dev/*",
+        "cluster.x-k8s.io/*", "bitnami.com/*", "*.knative.dev/*", "onepassword.com/*",
         "tekton.dev/*", "machine.openshift.io/*"),
     rules!("platform": "*tekton.dev/*", "autoscaling.k8s.io/*", "*.openshift.io/*", "opentelemetry.io/*",
         "operator.victoriametrics.com/*", "nfd.k8s-sigs.io/*", "operators.coreos.com/*",

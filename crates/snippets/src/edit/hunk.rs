@@ -83,7 +83,7 @@ impl Hunk {
                 several.iter().copied().find(|at| stated == Some(at + 1)).ok_or_else(|| {
                     let lines: Vec<String> =
                         several.iter().take(5).map(|at| (at + 1).to_string()).collect();
-                    EditError::Unclear(format!(
+                    EditError::Ambiguous(format!(
                         "hunk {number} fits at lines {}",
                         lines.join(" and ")
                     ))

@@ -30,6 +30,8 @@ pub enum EditError {
     DoesNotFit(String),
     /// It is about this file, but has no result that could be offered.
     Unclear(String),
+    /// It fits at several places of this file.
+    Ambiguous(String),
 }
 
 /// What a snippet can mean for a file.

@@ -42,7 +42,7 @@ pub fn find(file: &str, snippet: &str) -> Result<Option<Struck>, EditError> {
                 struck.is_by_words |= is_by_words;
                 rest = rest.get(length..).unwrap_or_default();
             }
-            Some((Err(EditError::Unclear(_)), _)) if is_by_words => {
+            Some((Err(EditError::Unclear(_) | EditError::Ambiguous(_)), _)) if is_by_words => {
                 let why = "the lines that a comment asks to remove are in it several times";
                 return Err(EditError::Unclear(why.to_owned()));
             }

@@ -50,7 +50,7 @@ fn ambiguous_values_are_refused_with_their_location() {
         raw("apiVersion: v1\ndata: {a: no}\n", "a boolean in YAML 1.1", (2, 11), "/data/a"),
         raw("apiVersion: v1\ndata:\n  mode: 0755\n", "octal", (3, 9), "/data/mode"),
         raw("apiVersion: v1\ndata:\n  at: 1:30\n", "base 60", (3, 7), "/data/at"),
-        raw("apiVersion: v1\n1.10: a\n", "not a text", (2, 1), "/1.10"),
+        raw("apiVersion: v1\n1.10: a\n", "not a string", (2, 1), "/1.10"),
         raw("apiVersion: v1\nn: 9223372036854775808\n", "beyond 64 bits", (2, 4), "/n"),
         raw("apiVersion: v1\nn: -19223372036854775808\n", "beyond 64 bits", (2, 4), "/n"),
         raw("apiVersion: v1\na: \0\n", "a NUL byte", (2, 4), ""),

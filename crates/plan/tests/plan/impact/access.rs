@@ -126,6 +126,7 @@ fn well_known_custom_resources() {
         ("cert-manager.io/v1", "Certificate", json!({}), "M!"),
         ("external-secrets.io/v1", "ExternalSecret", json!({}), "O~"),
         ("bitnami.com/v1alpha1", "SealedSecret", json!({}), "O~"),
+        ("onepassword.com/v1", "OnePasswordItem", json!({}), "O~"),
         ("keda.sh/v1alpha1", "ScaledObject", json!({}), "R~"),
         ("monitoring.coreos.com/v1", "PrometheusRule", json!({}), "M!"),
         ("networking.istio.io/v1", "VirtualService", json!({}), "O~"),

@@ -150,6 +150,17 @@ fn a_new_policy_cuts_nothing_off_from_new_or_restricted_pods() {
     };
     table.says(&deny("ingress").create(policy("web")), "A~", "only allows more");
     table.row("another direction", &deny("egress").create(policy("web")), "O~", ".");
+    for (direction, class) in [("Ingress", "A~"), ("Egress", "O~")] {
+        let spec = json!({"podSelector": {}, "policyTypes": [direction]});
+        let denied = folder([custom("networking.k8s.io/v1", "NetworkPolicy", spec)]);
+        table.row(direction, &denied.create(policy("blog")), class, ".");
+    }
+
+    let database = custom("postgresql.cnpg.io/v1", "Cluster", json!({}));
+    let mut of_database = policy("");
+    set(&mut of_database, "/spec/endpointSelector/matchLabels", json!({"cnpg.io/cluster": "x"}));
+    table.row("old database", &folder([database.clone()]).create(of_database.clone()), "O~", ".");
+    table.row("new database", &folder([]).create(of_database).create(database), "A~", ".");
     table.end();
 }
 

@@ -100,6 +100,11 @@ fn budgets_autoscalers_claims_and_bindings_are_compared_with_their_workload() {
         "/spec/replicas",
         json!(1),
     );
+    let term = json!({"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "web"}}});
+    let affinity =
+        json!({"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
+    let together = single.clone().live(WEB, &format!("{POD}/affinity"), affinity);
+    table.row("on one node", &together.update(WEB, "/spec/replicas", json!(2)), "M!", ".");
     table.says(&single.update(WEB, "/spec/replicas", json!(2)), "R~", "attaches to one node only");
 
     let at = format!("{POD}/automountServiceAccountToken");

@@ -38,7 +38,7 @@ fn services_and_what_is_behind_them() {
         "M!",
         "exposure",
     );
-    table.row("46", &kind("ExternalName"), "O!", ".");
+    table.row("46", &kind("ExternalName"), "O~", ".");
     table.reach("47 Service", &shop().delete(SERVICE), "O!", ".", "1/0/0/0");
     let slice = json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
         "metadata": {"name": "web-x", "namespace": "shop", "labels": {

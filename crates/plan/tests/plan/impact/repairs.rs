@@ -480,3 +480,26 @@ fn another_spelling_of_a_url_is_no_other_source() {
     table.row("other", &with_url("https://git.example/other"), "O~", ".");
     table.end();
 }
+
+#[test]
+fn the_first_reader_of_a_secret_misses_no_old_key() {
+    let mut table = Table::default();
+    let spec = json!({"target": {"template": {"data": {"client_id": "a"}}}});
+    let writer = named(custom("external-secrets.io/v1", "ExternalSecret", spec), "login");
+    let rename_key = |trial: Trial| {
+        let name = "external-secrets.io/ExternalSecret/shop/login";
+        trial.update(name, "/spec/target/template/data", json!({"CLIENT_ID": "a"}))
+    };
+    let at = "/spec/template/spec/containers/0/envFrom";
+    let reads = json!([{"secretRef": {"name": "login"}}]);
+    let first = rename_key(folder([writer.clone()])).update(WEB, at, reads.clone());
+    signed_row(&mut table, "first reader", &first, "R~", ".");
+    let labelled = rename_key(folder([writer.clone()])).update(
+        WEB,
+        "/metadata/labels",
+        json!({"team": "login"}),
+    );
+    table.row("no reader", &labelled, "O~", ".");
+    table.row("old reader", &rename_key(folder([writer]).live(WEB, at, reads)), "O~", ".");
+    table.end();
+}

@@ -31,8 +31,10 @@ pub(super) struct Variables {
 impl Variables {
     /// The variables that a text uses without a default, and that have no value.
     pub(super) fn unset_in(&self, text: &str) -> BTreeSet<String> {
-        self.expand(text);
-        self.unset.take()
+        let is_valid = self.expand(text).is_some();
+        let unset = self.unset.take();
+        // No value would mend an expression such as `${LIST[0]}`.
+        if is_valid { unset } else { BTreeSet::new() }
     }
 
     /// `None` if the text has an expression that Flux refuses.
@@ -145,5 +147,17 @@ fn trim<'v>(value: &'v str, operator: &str, pattern: &str) -> Option<&'v str> {
     match operator.len() {
         1 => kept.max_by_key(|kept| kept.len()),
         _ => kept.min_by_key(|kept| kept.len()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_expression_is_no_unset_variable() {
+        let variables = Variables::default();
+        assert!(variables.unset_in("${LIST[0]}").is_empty());
+        assert_eq!(variables.unset_in("${NAME}"), ["NAME".to_owned()].into());
     }
 }

@@ -107,9 +107,11 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "traffic.way-gone",
         ],
         Evidence::ListenersKept | Evidence::ParentFound => &["traffic.way-gone"],
-        Evidence::KeysUnread => {
-            &["external-secrets.key-removed", "other-operators.sealed-key-removed"]
-        }
+        Evidence::KeysUnread => &[
+            "external-secrets.key-removed",
+            "external-secrets.template-key-removed",
+            "other-operators.sealed-key-removed",
+        ],
         Evidence::Unnamed => &[
             "argo.project-deleted",
             "cert-manager.issuer-deleted",
@@ -117,6 +119,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "external-secrets.store-deleted",
             "gatewayclass.delete",
             "ingressclass.delete",
+            "other-operators.item-deleted",
             "other-operators.sealed-deleted",
             "priorityclass.delete",
             "runtimeclass.delete",
@@ -137,6 +140,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
         Evidence::OtherWriter | Evidence::Unread => &[
             "config.needed",
             "external-secrets.secret-deleted",
+            "other-operators.item-deleted",
             "other-operators.sealed-deleted",
             "secret.withdrawn",
         ],
@@ -196,7 +200,7 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
         ),
         Evidence::TargetGone => format!("{witness} is deleted with it"),
         Evidence::KeysUnread => {
-            format!("its Secret loses keys, but {witness} and all other readers here name only those that stay")
+            format!("its Secret loses keys, but {witness} and all other readers here name only those that stay, or did not read it before")
         }
         Evidence::ParentFound => format!("leaves a Gateway that this directory lacks for {witness}"),
         Evidence::OwnRole => "only accounts of its own chart hold it".to_owned(),

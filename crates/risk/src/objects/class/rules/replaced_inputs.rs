@@ -123,6 +123,12 @@ pub(super) fn lower_matches(
     out: &mut Findings,
 ) {
     for matched in matches {
+        if matched.class <= DISRUPTIVE
+            && matched.flags.is_empty()
+            && is_in_kept_source(context, matched)
+        {
+            matched.says = "".into();
+        }
         if let Some(exception) = EXCEPTIONS.iter().find(|exception| exception.rule == matched.rule)
             && !context.case.rules.is_own(exception.rule)
             && (exception.applies)(context.before(), context.after())
@@ -134,6 +140,22 @@ pub(super) fn lower_matches(
             out.leave_to_people();
         }
     }
+}
+
+/// Whether a built-in rule is about a source that only moves between `source` and `sources`.
+fn is_in_kept_source(context: &RuleContext<'_>, matched: &Match<'_>) -> bool {
+    let sides = [(context.before(), context.after()), (context.after(), context.before())];
+    let is_kept = sides.into_iter().any(|(single, multiple)| {
+        let source =
+            single.pointer("/spec/source").filter(|_| list(single, "/spec/sources").is_empty());
+        let position = list(multiple, "/spec/sources").iter().position(|item| Some(item) == source);
+        position.is_some_and(|position| {
+            let path = matched.path.as_str();
+            path.starts_with("/spec/source/")
+                || path.starts_with(&format!("/spec/sources/{position}/"))
+        })
+    });
+    is_kept && !context.case.rules.is_own(&matched.rule)
 }
 
 fn keeps_destination(before: &Value, after: &Value) -> bool {

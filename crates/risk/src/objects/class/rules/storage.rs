@@ -74,7 +74,10 @@ fn check_volume_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     let rule = "volume.deleted";
     let bound = !text(before, "/spec/claimRef/name").is_empty();
     let kept = text(before, "/spec/persistentVolumeReclaimPolicy") == "Retain";
-    if bound {
+    if bound && kept {
+        let says = "its claim loses access to the data, which stays on the storage";
+        out.add(DATA_LOSS, POSSIBLE, rule, says);
+    } else if bound {
         out.add(DATA_LOSS, POSSIBLE, rule, "the claim that is bound to it loses its data");
     } else if !context.has_server_preview() {
         // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.

@@ -298,11 +298,31 @@ impl<'a> Namespace<'a> {
             let mut claims = self.all("PersistentVolumeClaim");
             let Some(claim) = claims.find(|claim| claim.id.name == name) else { continue };
             let modes: Vec<&str> = strings(claim.value, "/spec/accessModes").collect();
-            if matches!(modes.as_slice(), ["ReadWriteOnce" | "ReadWriteOncePod"]) {
+            let is_exclusive = match modes.as_slice() {
+                ["ReadWriteOnce"] => !stays_on_one_node(workload.pod()),
+                ["ReadWriteOncePod"] => true,
+                _ => false,
+            };
+            if is_exclusive {
                 let part = if is_several { "replicas" } else { "rollout" };
                 let by = edge_label(edge_types::CLAIM_SHARED, part);
                 found.insert(edge(workload.id, claim.id, &by));
             }
         }
     }
+}
+
+/// Whether a pod template names its node, or requires the node of the pods with its own labels.
+fn stays_on_one_node(pod: &Value) -> bool {
+    const HOST_LABEL: &str = "kubernetes.io/hostname";
+    let required =
+        list(pod, "/spec/affinity/podAffinity/requiredDuringSchedulingIgnoredDuringExecution");
+    let joins_its_peers = required.iter().any(|term| {
+        let selector = term.get("labelSelector");
+        text(term, "/topologyKey") == HOST_LABEL
+            && selector.is_some_and(|wanted| label_selector::matches(wanted, labels(pod)))
+    });
+    joins_its_peers
+        || !text(pod, "/spec/nodeName").is_empty()
+        || members(pod, "/spec/nodeSelector").any(|(label, _)| label == HOST_LABEL)
 }

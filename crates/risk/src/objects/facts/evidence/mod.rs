@@ -153,7 +153,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
 }
 
 /// Operators' types for which no pod starts in the namespace of the object.
-const WITHOUT_PODS: [&str; 13] = [
+const WITHOUT_PODS: [&str; 14] = [
     "*.istio.io/*",
     "autoscaling.k8s.io/*",
     "bitnami.com/*",
@@ -165,6 +165,7 @@ const WITHOUT_PODS: [&str; 13] = [
     "kyverno.io/*",
     "monitoring.coreos.com/*Monitor",
     "monitoring.coreos.com/PrometheusRule",
+    "onepassword.com/OnePasswordItem",
     "route.openshift.io/*",
     "traefik.*/*",
 ];

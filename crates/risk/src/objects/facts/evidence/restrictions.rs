@@ -8,13 +8,15 @@ use super::{Evidence, has_unseen_pods, known_workloads};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::required_lists;
-use crate::objects::object_fields::{annotation, id, list, text};
+use crate::objects::object_fields::{annotation, id, isolates, list, text};
 use crate::objects::selectors::Requirements;
 use crate::rules::pattern::glob;
 use crate::rules::references::type_name;
 
 /// Istio's policies in this namespace apply to the whole mesh.
 const MESH_ROOT: &str = "istio-system";
+
+const NETWORK_POLICY: (&str, &str) = ("networking.k8s.io", "NetworkPolicy");
 
 /// Labels that no manifest has: controllers add them to pods, or Cilium to its endpoints.
 const ADDED_LABELS: [&str; 7] = [
@@ -57,6 +59,10 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
     if !change.before.is_null() || namespace.is_empty() || needs_none {
         return None;
     }
+    if let Some(database) = selected_database(graph, change) {
+        let is_new = database.before.is_none();
+        return is_new.then(|| Evidence::OnlyNewPods.edge(&change.id, database.id));
+    }
     let affected: Vec<&Node<'_>> = match text(change.after, "/spec/scaleTargetRef/name") {
         "" => selected_workloads(graph, namespace, &selection(&change.id, change.after)?),
         target => {
@@ -68,6 +74,17 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
     let witness = affected.first()?;
     let are_new = affected.iter().all(|workload| workload.before.is_none());
     are_new.then(|| Evidence::OnlyNewPods.edge(&change.id, witness.id))
+}
+
+/// The Cluster of CloudNativePG whose pods a policy of Cilium selects. The operator labels them with its name.
+fn selected_database<'g, 'a>(
+    graph: &'g Graph<'a>,
+    policy: &ChangeView<'_>,
+) -> Option<&'g Node<'a>> {
+    selection(&policy.id, policy.after)?;
+    let name =
+        policy.after.pointer("/spec/endpointSelector/matchLabels/cnpg.io~1cluster")?.as_str()?;
+    graph.node(&id("postgresql.cnpg.io", "Cluster", &policy.id.namespace, name))
 }
 
 /// A selection of all pods has more than the folder shows, unless the namespace is new too.
@@ -125,7 +142,7 @@ fn is_newly_defined(graph: &Graph<'_>, object: &ResourceId) -> bool {
     })
 }
 
-/// The directions in which a policy of Istio or Cilium denies what no policy allows.
+/// The directions in which a policy denies what no policy allows.
 fn default_denials(id: &ResourceId, policy: &Value) -> Vec<&'static str> {
     match id.kind.as_str() {
         "AuthorizationPolicy" => {
@@ -142,6 +159,10 @@ fn default_denials(id: &ResourceId, policy: &Value) -> Vec<&'static str> {
             });
             directions
         }
+        "NetworkPolicy" => {
+            let directions = [("Ingress", "ingress"), ("Egress", "egress")].into_iter();
+            directions.filter(|(name, _)| isolates(policy, name)).map(|(_, field)| field).collect()
+        }
         _ => Vec::new(),
     }
 }
@@ -154,11 +175,17 @@ pub(super) fn already_restricted(graph: &Graph<'_>, change: &ChangeView<'_>) -> 
         _ => return None,
     };
     let directions = default_denials(own, policy);
-    if directions.is_empty() {
+    // The rule for a NetworkPolicy compares it with the others itself.
+    if directions.is_empty() || own.kind == "NetworkPolicy" {
         return None;
     }
     let pods = selection(own, policy)?;
     graph.request(|lists| required_lists::add_kind(lists, (&own.group, &own.kind), &own.namespace));
+    // Cilium also enforces the policies of Kubernetes, and the two kinds add up.
+    let is_of_cilium = own.group == "cilium.io";
+    if is_of_cilium {
+        graph.request(|lists| required_lists::add_kind(lists, NETWORK_POLICY, &own.namespace));
+    }
     let mut witness = None;
     for direction in directions {
         let denies = |other: &Node<'_>, side| {
@@ -168,7 +195,9 @@ pub(super) fn already_restricted(graph: &Graph<'_>, change: &ChangeView<'_>) -> 
             })
         };
         let other = graph.in_namespace(&own.namespace).find(|other| {
-            (&other.id.group, &other.id.kind) == (&own.group, &own.kind)
+            let kind = (other.id.group.as_str(), other.id.kind.as_str());
+            (kind == (own.group.as_str(), own.kind.as_str())
+                || (is_of_cilium && kind == NETWORK_POLICY))
                 && Side::BOTH.into_iter().all(|side| denies(other, side))
         })?;
         witness = Some(other.id);

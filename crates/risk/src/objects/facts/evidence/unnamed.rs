@@ -28,8 +28,11 @@ const NAMED_BY_USERS: [&str; 11] = [
 ];
 
 /// Types that write a Secret, which a program may also find by a label or a default name.
-const SECRET_WRITERS: [&str; 2] =
-    ["bitnami.com/SealedSecret", "external-secrets.io/ExternalSecret"];
+const SECRET_WRITERS: [&str; 3] = [
+    "bitnami.com/SealedSecret",
+    "external-secrets.io/ExternalSecret",
+    "onepassword.com/OnePasswordItem",
+];
 
 /// Labels and annotations that only say where an object comes from.
 const ORIGIN_KEYS: [&str; 8] = [

@@ -31,12 +31,18 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
         .filter(|(_, object)| has_text(object, &|text| text == secret.name))
         .collect();
     // A reader that names no key takes all of them, or those that its program knows.
-    let is_served = |(_, object): &(&Node<'_>, &Value)| {
+    let is_served = |(node, object): &(&Node<'_>, &Value)| {
+        let is_new_reader =
+            node.before.is_some_and(|old| !has_text(old, &|text| text == secret.name));
         let takes_all = walk(object).any(|part| is_whole(part, &secret.name));
-        !takes_all && names_any(object, &kept) && !names_any(object, &lost)
+        !names_any(object, &lost) && (is_new_reader || (!takes_all && names_any(object, &kept)))
     };
-    let (witness, _) = readers.first().filter(|_| readers.iter().all(is_served))?;
-    Some(Evidence::KeysUnread.edge(&change.id, witness.id))
+    // A label may equal the name by chance.
+    let (witness, _) = readers.iter().find(|(_, object)| {
+        names_any(object, &kept)
+            || walk(object).any(|part| text(part, "/secretRef/name") == secret.name)
+    })?;
+    readers.iter().all(is_served).then(|| Evidence::KeysUnread.edge(&change.id, witness.id))
 }
 
 /// Whether a part of an object names a Secret, and no key of it.
@@ -46,8 +52,17 @@ fn is_whole(part: &Value, secret: &str) -> bool {
         && list(part, "/items").is_empty()
 }
 
-/// `None` for other kinds, and if a template makes other keys of them.
+/// `None` for other kinds, and if the keys come from several places.
 fn written_keys(writer: &Value) -> Option<BTreeSet<&str>> {
+    let templated =
+        BTreeSet::from_iter(members(writer, "/spec/target/template/data").map(|(key, _)| key));
+    if text(writer, "/kind") == "ExternalSecret"
+        && !templated.is_empty()
+        && text(writer, "/spec/target/template/mergePolicy") != "Merge"
+        && list(writer, "/spec/target/template/templateFrom").is_empty()
+    {
+        return Some(templated);
+    }
     let templates =
         ["/spec/template/data", "/spec/target/template/data", "/spec/target/template/templateFrom"];
     if templates.iter().any(|at| writer.pointer(at).is_some_and(|template| !template.is_null())) {

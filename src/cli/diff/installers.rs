@@ -1,0 +1,44 @@
+//! Finds the programs that install a discovered target. They may set its values, or use only a part of it,
+//! so the review says what it has assumed instead.
+
+use countersign_manifest::kustomization::{resolve, split};
+use countersign_project::config::DirectoryTarget;
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
+
+/// What the review assumes about a target, if a file that is not run names its directory.
+pub(super) fn assumption(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
+    if target.path.is_project() || !target.helm.values.is_empty() {
+        return None;
+    }
+    let directory = target.path.as_str();
+    let is_chart = files.contains(&format!("{directory}/Chart.yaml"));
+    // A script passes manifests on as they are, but Terraform also reads them as data.
+    let may_install = |path: &&str| path.ends_with(".tf") || (is_chart && may_run_helm(path));
+    files.read_ahead(files.paths().filter(may_install));
+    let installers = files.paths().filter(may_install).filter(|path| {
+        files.text(path).is_some_and(|text| names_directory(path, &text, directory))
+    });
+    // A script may only check the chart.
+    let installer = installers.min_by_key(|path| !path.ends_with(".tf"))?;
+    let manner = if is_chart { "with its default values" } else { "as it is written" };
+    Some(format!("{directory}/ is deployed {manner}; {installer} names it, and was not run"))
+}
+
+fn may_run_helm(path: &str) -> bool {
+    let name = split(path).1;
+    matches!(name, "Makefile" | "Tiltfile" | "skaffold.yaml")
+        || name.starts_with("helmfile")
+        || name.ends_with(".sh")
+}
+
+/// Whether a text has the path of a directory, or of a file in it. The path may start from any directory
+/// above the text's own file, as `${path.root}/../charts/web` does.
+fn names_directory(file: &str, text: &str, directory: &str) -> bool {
+    let words = text.split(|c: char| !c.is_alphanumeric() && !"./_-".contains(c));
+    let mut paths = words.filter(|word| word.contains('/') && word.contains(split(directory).1));
+    paths.any(|written| {
+        ancestors_and_root(split(file).0)
+            .filter_map(|start| resolve(start, written.trim_matches('/')))
+            .any(|path| path == directory || split(&path).0 == directory)
+    })
+}
