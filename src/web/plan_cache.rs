@@ -234,8 +234,7 @@ fn load_snapshot(
             }));
         }
     }
-    let person = keys::load_person(None, true, &trusted, &mut session).ok();
-    let person = person.map(|person| person.principal);
+    let person = keys::identify(&trusted, &mut session);
     let mut hasher = DefaultHasher::new();
     plans.iter().for_each(|known| status_key(&known.status).hash(&mut hasher));
     person.hash(&mut hasher);

@@ -7,6 +7,7 @@ use std::ops::Range;
 use countersign_manifest::kustomization::split;
 use countersign_manifest::span::{Node, NodeKind};
 use countersign_manifest::{Limits, object, read};
+use serde_json::Value;
 
 use super::{hcl_literals, text, values};
 
@@ -105,7 +106,13 @@ impl DeclaredSecrets {
         } else if !self.secret_lines.is_empty() {
             for document in read::documents(source, &Limits::default()).unwrap_or_default() {
                 let is_values_file = document.value.get("apiVersion").is_none();
-                self.add_chart_values(source, &document.node, is_values_file, &mut ranges);
+                self.add_chart_values(
+                    source,
+                    &document.node,
+                    &document.value,
+                    is_values_file,
+                    &mut ranges,
+                );
             }
         }
         text::merge(source, ranges)
@@ -140,6 +147,7 @@ impl DeclaredSecrets {
         &self,
         source: &str,
         node: &Node,
+        value: &Value,
         is_chart_value: bool,
         ranges: &mut Vec<Range<usize>>,
     ) {
@@ -147,18 +155,25 @@ impl DeclaredSecrets {
             NodeKind::Scalar(_) if is_chart_value => {
                 let written = source.get(node.span.clone()).unwrap_or_default();
                 let lines = written.lines().map(|line| line.trim().trim_matches(['"', '\'']));
-                let secrets = lines.filter(|line| self.is_in_secret(line));
+                // Folded lines and escapes are written in another way than the Secret has them.
+                let mut parsed = value.as_str().unwrap_or_default().lines().map(str::trim);
+                let is_respelled =
+                    parsed.any(|line| self.is_in_secret(line) && !written.contains(line));
+                let secrets = lines
+                    .filter(|line| !line.is_empty() && (is_respelled || self.is_in_secret(line)));
                 ranges.extend(secrets.map(|line| text::range_of(source, line)));
             }
             NodeKind::List { items, .. } => {
-                for item in items {
-                    self.add_chart_values(source, item, is_chart_value, ranges);
+                for (position, item) in items.iter().enumerate() {
+                    let value = value.get(position).unwrap_or(&Value::Null);
+                    self.add_chart_values(source, item, value, is_chart_value, ranges);
                 }
             }
             NodeKind::Map { members, .. } => {
                 for (key, _, member) in members {
                     let is_chart_value = is_chart_value || VALUES_FIELDS.contains(&key.as_str());
-                    self.add_chart_values(source, member, is_chart_value, ranges);
+                    let value = value.get(key).unwrap_or(&Value::Null);
+                    self.add_chart_values(source, member, value, is_chart_value, ranges);
                 }
             }
             NodeKind::Scalar(_) | NodeKind::Alias(_) => {}
@@ -229,6 +244,17 @@ variable "plain" {
             ("a.tf", "resource \"a\" \"b\" { pin = 1 }", "resource \"a\" \"b\" { pin = 1 }"),
         ] {
             assert_eq!(masked(&declared, path, source), expected);
+        }
+    }
+
+    #[test]
+    fn a_chart_value_is_found_if_it_is_wrapped() {
+        let mut declared = DeclaredSecrets::default();
+        declared.add_secret_values(&["blue horse".to_owned()]);
+        for source in ["a: >-\n  blue\n  horse\nb: blue\n", "a: [\"blu\\\n  e horse\"]\nb: blue\n"]
+        {
+            let text = masked(&declared, "values.yaml", source);
+            assert!(!text.contains("horse") && text.matches("blu").count() == 1, "{text}");
         }
     }
 

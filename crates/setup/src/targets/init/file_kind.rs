@@ -19,7 +19,8 @@ const TEMPLATE_WORDS: [&str; 3] = ["AWSTemplateFormatVersion", "AWS::", "deploym
 /// A script that has one of these programs and one of these verbs in a line deploys something.
 const DEPLOY_PROGRAMS: &str = "argocd aws cdk flux helm helmfile kubectl oc pulumi terraform \
     terragrunt tofu";
-const DEPLOY_VERBS: &str = "apply bootstrap deploy install sync up upgrade";
+const DEPLOY_VERBS: &str =
+    "apply bootstrap delete deploy destroy install sync uninstall up upgrade";
 
 /// Extensions of documentation and images.
 const DOCUMENTATION: &str = "adoc drawio excalidraw gif ico jpeg jpg md mdx pdf png rst svg webp";
