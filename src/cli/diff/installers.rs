@@ -1,12 +1,32 @@
 //! Finds the programs that install a discovered target. They may set its values, or use only a part of it,
 //! so the review says what it has assumed instead.
 
+use countersign_manifest::document::json::{list, text};
 use countersign_manifest::kustomization::{resolve, split};
 use countersign_project::config::DirectoryTarget;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 
-/// What the review assumes about a target, if a file that is not run names its directory.
-pub(super) fn assumption(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
+/// What the review assumes about a target, where the repository gives a reason for doubt.
+pub(super) fn assumptions(target: &DirectoryTarget, files: &RepositoryFiles) -> Vec<String> {
+    [about_installer(target, files), about_release(target, files)].into_iter().flatten().collect()
+}
+
+/// A wrapper that has the name of the chart inside it is often installed under the name of its directory.
+fn about_release(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
+    let directory = target.path.as_str();
+    let release = target.helm.release.as_deref().filter(|name| *name != split(directory).1)?;
+    let chart = files.document(&format!("{directory}/Chart.yaml"));
+    let is_wrapper =
+        list(&chart, "/dependencies").iter().any(|inner| text(inner, "/name") == release);
+    is_wrapper.then(|| {
+        format!(
+            "the release of {directory}/ is named {release}; the names of its objects may differ"
+        )
+    })
+}
+
+/// `None` unless a file that is not run names the target's directory.
+fn about_installer(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
     if target.path.is_project() || !target.helm.values.is_empty() {
         return None;
     }
@@ -15,9 +35,8 @@ pub(super) fn assumption(target: &DirectoryTarget, files: &RepositoryFiles) -> O
     // A script passes manifests on as they are, but Terraform also reads them as data.
     let may_install = |path: &&str| path.ends_with(".tf") || (is_chart && may_run_helm(path));
     files.read_ahead(files.paths().filter(may_install));
-    let installers = files.paths().filter(may_install).filter(|path| {
-        files.text(path).is_some_and(|text| names_directory(path, &text, directory))
-    });
+    let installers =
+        files.paths().filter(may_install).filter(|path| names_directory(path, directory, files));
     // A script may only check the chart.
     let installer = installers.min_by_key(|path| !path.ends_with(".tf"))?;
     let manner = if is_chart { "with its default values" } else { "as it is written" };
@@ -31,14 +50,17 @@ fn may_run_helm(path: &str) -> bool {
         || name.ends_with(".sh")
 }
 
-/// Whether a text has the path of a directory, or of a file in it. The path may start from any directory
-/// above the text's own file, as `${path.root}/../charts/web` does.
-fn names_directory(file: &str, text: &str, directory: &str) -> bool {
-    let words = text.split(|c: char| !c.is_alphanumeric() && !"./_-".contains(c));
+/// Whether the code in a file has the path of a directory, or of a file in it. The path may start from
+/// any directory above that file, as `${path.root}/../charts/web` does.
+fn names_directory(file: &str, directory: &str, files: &RepositoryFiles) -> bool {
+    let content = files.text(file).unwrap_or_default();
+    let code = content.lines().filter_map(|line| line.split('#').next());
+    let words =
+        code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && !"./_-".contains(c)));
     let mut paths = words.filter(|word| word.contains('/') && word.contains(split(directory).1));
     paths.any(|written| {
         ancestors_and_root(split(file).0)
             .filter_map(|start| resolve(start, written.trim_matches('/')))
-            .any(|path| path == directory || split(&path).0 == directory)
+            .any(|path| path == directory || (split(&path).0 == directory && files.contains(&path)))
     })
 }

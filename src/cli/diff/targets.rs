@@ -83,7 +83,7 @@ impl Discovered {
             if let Ok(target) = self.config.target(&proposal.environment, &proposal.target)
                 && let Some(directory) = target.as_directory()
             {
-                diff.assumptions.extend(installers::assumption(directory, &self.files));
+                diff.assumptions.extend(installers::assumptions(directory, &self.files));
             }
         }
         diff.failures.extend(self.failure);

@@ -478,6 +478,7 @@ fn a_sample_beside_an_overlay_is_text() {
 fn the_review_says_that_an_installer_may_set_other_values() {
     let team =
         without_project(&[("charts/web/Chart.yaml", CHART), ("charts/web/templates/a.yaml", SIZE)]);
+    team.ok(r"printf '# See charts/web\necho charts/web/absent\n' >check.sh; save");
     let text = review(&team, "echo 'size: 1' >charts/web/values.yaml");
     assert!(!text.contains("Assumed"), "{text}");
     let release = r#"resource "helm_release" "web" { chart = "${path.root}/../charts/web" }"#;

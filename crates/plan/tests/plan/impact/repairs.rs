@@ -503,3 +503,20 @@ fn the_first_reader_of_a_secret_misses_no_old_key() {
     table.row("old reader", &rename_key(folder([writer]).live(WEB, at, reads)), "O~", ".");
     table.end();
 }
+
+#[test]
+fn an_endpoint_without_conditions_was_ready() {
+    let mut table = Table::default();
+    let slice = custom("discovery.k8s.io/v1", "EndpointSlice", json!({}));
+    let slice = with(slice, "/endpoints", json!([{"addresses": ["192.0.2.1"]}]));
+    for (is_ready, class) in [(true, "M~"), (false, "O~")] {
+        let name = "discovery.k8s.io/EndpointSlice/shop/x";
+        let edited = folder([slice.clone()]).update(
+            name,
+            "/endpoints/0/conditions",
+            json!({"ready": is_ready}),
+        );
+        table.row(class, &edited, class, ".");
+    }
+    table.end();
+}

@@ -224,9 +224,10 @@ fn classify_edited_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
         "Endpoints" => list(object, "/subsets"),
         _ => std::slice::from_ref(object),
     });
-    let addresses = ["addresses", "addressType", "endpoints", "notReadyAddresses"];
+    let addresses = ["addresses", "addressType", "notReadyAddresses"];
     let mut subsets = old.iter().zip(new);
     if old.len() != new.len()
+        || endpoints_of_slice(context.before()) != endpoints_of_slice(context.after())
         || subsets
             .clone()
             .any(|(old, new)| addresses.iter().any(|key| old.get(key) != new.get(key)))
@@ -260,4 +261,14 @@ fn classify_lost_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
     } else {
         out.add(OUTAGE, CERTAIN, rule, "its Service has no endpoints left");
     }
+}
+
+/// The endpoints without a lone `ready: true`, since the API defines an endpoint without conditions as ready.
+fn endpoints_of_slice(slice: &Value) -> Vec<Value> {
+    let ready = serde_json::json!({"ready": true});
+    let mut endpoints = list(slice, "/endpoints").to_vec();
+    for endpoint in endpoints.iter_mut().filter_map(Value::as_object_mut) {
+        endpoint.retain(|field, value| field != "conditions" || *value != ready);
+    }
+    endpoints
 }
