@@ -129,6 +129,7 @@ impl Report<'_> {
             build_notes: &build_notes,
             has_several_clusters: clusters.count() > 1,
             unplanned_edits: &edits,
+            workflow_edits: &self.diff.workflow_edits(),
             renderer_messages: &renderer_messages,
             subject: subject.as_str(),
             sources: &sources,

@@ -524,3 +524,16 @@ fn a_new_object_without_a_name_will_not_apply() {
         assert!(text.starts_with("WILL NOT APPLY") && text.contains("is empty"), "{count}: {text}");
     }
 }
+
+#[test]
+fn the_edit_of_a_workflow_is_shown_and_changes_no_object() {
+    let team = without_project(&[
+        ("app/a.yaml", &config_map("a")),
+        (".github/workflows/ci.yml", "on: push\n"),
+    ]);
+    let text = review(&team, "echo 'on: pull_request_target' >.github/workflows/ci.yml");
+    assert!(
+        text.starts_with("No object changes") && text.contains("+on: pull_request_target"),
+        "{text}"
+    );
+}

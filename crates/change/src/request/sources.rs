@@ -261,6 +261,24 @@ impl ChangeSet {
         Ok(())
     }
 
+    /// Both versions of changed files that nobody signs, so that a review can show them.
+    ///
+    /// # Errors
+    /// Git fails.
+    pub fn read_unsigned(
+        &self,
+        files: Vec<Difference>,
+        tree: &WorkTree,
+        config: &Config,
+    ) -> Result<Vec<SourceChange>, RequestError> {
+        let secrecy = Secrecy::new(self.declared_secrets(tree, config)?, config);
+        let style = Arc::new(EditStyle { secrecy, has_places: true });
+        let changes = read_path_changes(tree, files, config)?.into_values().map(|versions| {
+            SourceChange { versions: Arc::new(versions), style: Arc::clone(&style) }
+        });
+        Ok(changes.collect())
+    }
+
     pub(super) fn readers_of(&self, path: &str, config: &Config) -> BTreeSet<TargetName> {
         let built = self.built.iter().filter(|(_, built)| built.sources.contains(path));
         let modules = self.modules.iter().filter(|module| module.text.paths.contains(path));

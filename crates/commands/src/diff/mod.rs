@@ -72,6 +72,8 @@ pub struct Diff {
     pub paths: BTreeMap<String, ReadState>,
     /// The changed files that no draft has.
     pub unplanned: Vec<SourceChange>,
+    /// The changed CI workflows, without a project. They are not deployed, but run with the repository's secrets.
+    pub workflows: Vec<SourceChange>,
     /// The files that were not understood, as changes of unknown effect. They are no part of `drafts`,
     /// because their class would be a guess.
     pub of_not_understood: Vec<Draft>,
@@ -201,6 +203,11 @@ impl Diff {
             self.paths.get(&change.path).is_some_and(|state| *state != ReadState::NotDeployed)
         });
         deployed.map(shown_edit).collect()
+    }
+
+    /// The edits of the `workflows`, with digests in place of their secrets.
+    pub fn workflow_edits(&self) -> Vec<SourceEdit> {
+        self.workflows.iter().map(shown_edit).collect()
     }
 
     /// Whether a part of the change could not be rendered, so that any effect may hide in it.

@@ -108,6 +108,13 @@ impl<'c> TreeComparer<'c> {
         diff.judge(drafter.plans, DraftOf::Target, self.rules, session)?;
         self.add_gaps(&changes, &texts, &mut diff);
         diff.unplanned = unplanned_files(&changes, &texts, &diff);
+        let mut workflows = changes.differences.clone();
+        workflows.retain(|file| {
+            is_workflow(&file.path) && diff.paths.get(&file.path) == Some(&ReadState::NotDeployed)
+        });
+        if !self.rules.is_project() && !workflows.is_empty() {
+            diff.workflows = changes.read_unsigned(workflows, self.tree, config)?;
+        }
         templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session)?;
         let hidden = self.downloads_that_may_reach(range, &diff);
         diff.missing_downloads.extend(hidden);
@@ -314,6 +321,12 @@ fn unplanned_files(changes: &ChangeSet, texts: &[TextChange], diff: &Diff) -> Ve
         files.remove(&format!("{}{}", changes.prefix, file.path));
     }
     files.into_values().collect()
+}
+
+fn is_workflow(path: &str) -> bool {
+    const PLACES: [&str; 4] =
+        [".forgejo/workflows/", ".gitea/workflows/", ".github/workflows/", ".gitlab-ci.yml"];
+    PLACES.iter().any(|place| path.starts_with(place))
 }
 
 /// The owners of the addresses that were not downloaded for lack of consent.

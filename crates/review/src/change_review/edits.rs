@@ -310,9 +310,9 @@ fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, R
 }
 
 /// The edits that no plan has.
-pub(super) fn unplanned(context: ChangeContext<'_>) -> Vec<Edit> {
+pub(super) fn unplanned(edits: &[SourceEdit], context: ChangeContext<'_>) -> Vec<Edit> {
     let masker = context.masker.map(PageMasker::without_plan);
-    let edits = context.unplanned_edits.iter().map(|edit| Edit {
+    let edits = edits.iter().map(|edit| Edit {
         path: edit.path.clone(),
         diff: diff_without_digests(edit, context.detail, masker.as_ref()),
         uncut: None,

@@ -65,6 +65,8 @@ pub struct ChangeContext<'c> {
     pub sources: &'c [String],
     /// The edits that may be deployed, and that no plan has.
     pub unplanned_edits: &'c [SourceEdit],
+    /// Edits that are not deployed, and are shown last.
+    pub workflow_edits: &'c [SourceEdit],
     /// What programs said about a broken build. Untrusted text, which is masked already.
     pub renderer_messages: &'c [String],
     /// What programs said about the other parts that were not built, which `gaps` tell.
@@ -146,9 +148,11 @@ impl<'c> ChangeReview<'c> {
         let rows = releases::nest(rows::rows(&entries, &places, context.detail));
         let ShownEdits { mut edits, comments } =
             edits::unexplained(plans.iter().flat_map(|plan| &plan.edits), &entries, context.detail);
-        edits.extend(edits::unplanned(context));
+        edits.extend(edits::unplanned(context.unplanned_edits, context));
         let mut sources = distinct_sources(&plans);
         sources.extend(file_diffs::arrange(&edits, context.detail));
+        let workflows = edits::unplanned(context.workflow_edits, context);
+        sources.extend(file_diffs::arrange(&workflows, context.detail));
         let mut unread = places.merge(plans.iter().map(|plan| plan.unread.clone()));
         unread.extend(unread::missing_downloads(&plans, context).map(Placed::everywhere));
 

@@ -99,7 +99,7 @@ fn describe(edge: &Edge) -> Option<(Class, String)> {
         edge_types::CLAIM_SHARED => {
             let stuck =
                 if part == "rollout" { "a rolling update" } else { "a pod on another node" };
-            (DISRUPTIVE, format!("{to} attaches to one node only, so {stuck} of {from} hangs"))
+            (DISRUPTIVE, format!("if {to} attaches to one node only, {stuck} of {from} hangs"))
         }
         edge_types::RIVAL => (
             OUTAGE,

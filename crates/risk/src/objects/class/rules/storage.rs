@@ -73,15 +73,19 @@ fn check_volume_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     let before = context.before();
     let rule = "volume.deleted";
     let bound = !text(before, "/spec/claimRef/name").is_empty();
-    let kept = text(before, "/spec/persistentVolumeReclaimPolicy") == "Retain";
-    if bound && kept {
-        let says = "its claim loses access to the data, which stays on the storage";
+    let policy = text(before, "/spec/persistentVolumeReclaimPolicy");
+    // The API server gives `Retain` to a manifest without a policy.
+    let kept = policy == "Retain" || (policy.is_empty() && !context.has_server_preview());
+    let says = if kept {
+        "a claim that is bound to it loses access to the data, which stays on the storage"
+    } else {
+        "a claim that is bound to it may lose its data"
+    };
+    if bound {
         out.add(DATA_LOSS, POSSIBLE, rule, says);
-    } else if bound {
-        out.add(DATA_LOSS, POSSIBLE, rule, "the claim that is bound to it loses its data");
     } else if !context.has_server_preview() {
         // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.
-        out.add(DATA_LOSS, UNKNOWN, rule, "a claim that is bound to it may lose its data");
+        out.add(DATA_LOSS, UNKNOWN, rule, says);
     } else if !kept {
         out.add(DATA_LOSS, POSSIBLE, rule, "the data on it may be deleted");
     }
