@@ -28,7 +28,7 @@ loses(change) := "loses stored data" if change.certainty == "certain"
 
 loses(change) := "is deleted, and no risk rule examined what is lost with it" if is_unexamined_deletion(change)
 
-loses(change) := "may lose stored data: nothing in the plan shows that the data is kept" if {
+loses(change) := "may lose stored data or access to it: the plan does not rule that out" if {
 	change.certainty == "unknown"
 	not is_unexamined_deletion(change)
 	not is_unexamined_move(change)

@@ -9,14 +9,14 @@ use countersign_commands::targets::gitops::survey_tree;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::Renderer;
-use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::kustomization::{is_within, resolve, split};
 use countersign_manifest::object;
 use countersign_project::config::{Config, Exclude, Target, TargetPath};
 use countersign_project::environment_names::{environment_in, or_default};
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::names::unique_name;
-use countersign_render::discovery::repository::RepositoryFiles;
+use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 use countersign_setup::init::default_not_deployed;
 use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
@@ -283,6 +283,7 @@ impl Side {
                 target.as_directory().is_none_or(|directory| directory.render.is_some())
             });
         }
+        retain_targets(&mut config, |target| !is_commented_out(target, &files));
         Ok(Self { files, discovery, config })
     }
 }
@@ -319,6 +320,24 @@ fn is_split_up(target: &Target, files: &RepositoryFiles) -> bool {
     let mut kustomizations =
         below.filter(|(_, name)| object::is_kustomization_name(name)).peekable();
     kustomizations.peek().is_some() && kustomizations.all(|(directory, _)| !directory.is_empty())
+}
+
+/// Whether a kustomization above an overlay has it only as a comment, which is how people turn one off.
+fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
+    let overlay = target.as_directory().filter(|own| own.render == Some(Renderer::Kustomize));
+    let Some(directory) = overlay.map(|overlay| overlay.path.as_str()) else { return false };
+    // An environment is often deployed by itself.
+    if environment_in(split(directory).1).is_some() {
+        return false;
+    }
+    ancestors_and_root(directory).skip(1).any(|above| {
+        let mut paths = object::KUSTOMIZATION_NAMES.iter().filter_map(|file| resolve(above, file));
+        let text = paths.find_map(|path| files.text(&path)).unwrap_or_default();
+        let mut items = text
+            .lines()
+            .filter_map(|line| line.trim().strip_prefix('#')?.trim().strip_prefix("- "));
+        items.any(|item| resolve(above, item).as_deref() == Some(directory))
+    })
 }
 
 /// A root whose files all move to others is still the same cluster. As several targets, its objects would

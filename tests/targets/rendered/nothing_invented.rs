@@ -537,3 +537,16 @@ fn the_edit_of_a_workflow_is_shown_and_changes_no_object() {
         "{text}"
     );
 }
+
+#[test]
+fn an_overlay_that_is_commented_out_is_text() {
+    let team = without_project(&[
+        ("apps/kustomization.yaml", "namePrefix: shop-\nresources:\n- a.yaml\n# - wiki\n"),
+        ("apps/a.yaml", &config_map("a")),
+        ("apps/wiki/kustomization.yaml", "resources: [claim.yaml]\n"),
+        ("apps/wiki/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "sed -i s/uploads/pictures/ apps/wiki/claim.yaml");
+    assert!(text.contains("pictures") && !text.contains("DATA-LOSS"), "{text}");
+    assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
+}

@@ -14,8 +14,12 @@ use crate::verb::Verb;
 pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeContext<'_>) {
     // Without a project, nothing tells whether two targets of an environment are one cluster.
     let mut added = BTreeSet::new();
+    let mut unbuilt = BTreeSet::new();
     for plan in plans.iter().filter(|_| context.environments_are_guessed) {
         let environment = &plan.page.plan.proposal.environment;
+        if !plan.page.plan.effect.target.unbuilt_reason().is_empty() {
+            unbuilt.insert(environment);
+        }
         let new = plan.objects.iter().filter(|object| object.description.verb == Verb::Create);
         added.extend(new.map(|object| (environment, object.id.clone())));
     }
@@ -37,6 +41,8 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
                 object.make_conditional(
                     "if it was ever applied, since a build failed before this change",
                 );
+            } else if unbuilt.contains(environment) {
+                object.make_conditional("unless it moves to the part that was not rendered");
             } else if !gaps.is_empty() && object.description.risk.class >= Class::Outage {
                 let doubt =
                     "it may not exist, if it is of an application that did not build before";

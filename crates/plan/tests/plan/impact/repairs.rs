@@ -509,7 +509,7 @@ fn an_endpoint_without_conditions_was_ready() {
     let mut table = Table::default();
     let slice = custom("discovery.k8s.io/v1", "EndpointSlice", json!({}));
     let slice = with(slice, "/endpoints", json!([{"addresses": ["192.0.2.1"]}]));
-    for (is_ready, class) in [(true, "M~"), (false, "O~")] {
+    for (is_ready, class) in [(true, "M!"), (false, "O~")] {
         let name = "discovery.k8s.io/EndpointSlice/shop/x";
         let edited = folder([slice.clone()]).update(
             name,
@@ -519,4 +519,16 @@ fn an_endpoint_without_conditions_was_ready() {
         table.row(class, &edited, class, ".");
     }
     table.end();
+}
+
+#[test]
+fn a_pod_in_the_network_of_its_node_has_its_ports_there_already() {
+    let at = "/spec/template/spec/containers/0/ports";
+    let pod = folder([]).live(WEB, "/spec/template/spec/hostNetwork", json!(true));
+    let pod = pod.live(WEB, at, json!([{"containerPort": 53}]));
+    for (number, is_new) in [(53, false), (54, true)] {
+        let ports = json!([{"containerPort": number, "hostPort": number}]);
+        let assessed = pod.clone().update(WEB, at, ports).run();
+        assert_eq!(assessed.of(WEB).flags.contains(&Flag::Host), is_new, "{number}");
+    }
 }

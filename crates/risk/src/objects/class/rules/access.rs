@@ -26,6 +26,9 @@ const MODEST_ROLES: [(&str, &str, &str); 2] = [
     ("Role", "kube-system", "extension-apiserver-authentication-reader"),
 ];
 
+/// Roles that add-ons bring. Despite their names, the API server does not know them.
+const ADD_ON_ROLES: [&str; 2] = ["system:coredns", "system:metrics-server"];
+
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     match (context.group(), context.kind()) {
         ("rbac.authorization.k8s.io", "Role" | "ClusterRole") => check_role(context, out),
@@ -271,7 +274,9 @@ fn describe_escalation(context: &RuleContext<'_>, is_for_everybody: bool) -> Opt
     if is_modest && is_as_installed {
         return None;
     }
-    if !is_modest && role.kind == "ClusterRole" && role.name.starts_with("system:") {
+    let is_reserved =
+        role.name.starts_with("system:") && !ADD_ON_ROLES.contains(&role.name.as_str());
+    if !is_modest && role.kind == "ClusterRole" && is_reserved {
         // The API server restores the rules of its own roles, whatever a manifest says.
         return Some(
             "whose name is reserved for Kubernetes, which may give it more rules".to_owned(),

@@ -2,6 +2,7 @@
 //!
 //! Source: Kubernetes documentation, "Pod Security Standards".
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::Flag;
@@ -360,6 +361,28 @@ fn mounted_host_path(template: &Value, mount: &Value) -> Option<String> {
 
 pub(super) fn host_ports(template: &Value) -> impl Iterator<Item = &Value> {
     containers(template).flat_map(|container| list(container, "/ports")).filter_map(host_port)
+}
+
+/// A pod in the network of its node has each container port on that node. Spells that out for the ports
+/// that the `later` version of the template spells out.
+pub(super) fn with_implied_host_ports<'t>(template: &'t Value, later: &Value) -> Cow<'t, Value> {
+    if !is_true_at(template, "/spec/hostNetwork") {
+        return Cow::Borrowed(template);
+    }
+    let mut template = template.clone();
+    let containers = template.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
+    let lists = containers
+        .into_iter()
+        .flatten()
+        .filter_map(|container| container.get_mut("ports")?.as_array_mut());
+    for port in lists.flatten().filter_map(Value::as_object_mut) {
+        if let Some(number) =
+            host_ports(later).find(|number| port.get("containerPort") == Some(number))
+        {
+            port.entry("hostPort").or_insert_with(|| number.clone());
+        }
+    }
+    Cow::Owned(template)
 }
 
 fn host_port(port: &Value) -> Option<&Value> {

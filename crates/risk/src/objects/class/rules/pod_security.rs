@@ -37,7 +37,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if predecessor.is_some() {
         out.leave_to_people();
     }
-    let earlier = predecessor.unwrap_or(before);
+    let earlier = &host_access::with_implied_host_ports(predecessor.unwrap_or(before), after);
     host_access::compare(earlier, after, out);
     if host_ports(after).any(|port| !host_ports(earlier).any(|old| old == port)) {
         out.flag(Flag::Exposure, "pod.host-port", "is reached on a port of the host");
