@@ -100,6 +100,10 @@ pub fn mask_file(file: &FileChange, masker: &Masker) -> FileChange {
                 found.extend(locate(text, &document.node, field, secret));
             });
         }
+        // A number for what the plan has hidden already would make different secrets look equal.
+        found.retain(|range| {
+            !matches!(text.get(range.clone()), Some("(hidden)" | "(hidden, old)" | "(hidden, new)"))
+        });
         masker.mask_source(text, found).to_string()
     };
     let (before, after) = (file.before.as_ref().map(mask), file.after.as_ref().map(mask));

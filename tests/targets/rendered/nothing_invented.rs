@@ -550,3 +550,12 @@ fn an_overlay_that_is_commented_out_is_text() {
     assert!(text.contains("pictures") && !text.contains("DATA-LOSS"), "{text}");
     assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
 }
+
+#[test]
+fn a_new_object_with_a_mistaken_kind_will_not_apply() {
+    let team = without_project(&[("app/a.yaml", &config_map("a"))]);
+    for mistake in ["s/ConfigMap/Configmap/", "s/kind:/Kind:/"] {
+        let text = review(&team, &format!("sed {mistake} app/a.yaml >app/b.yaml"));
+        assert!(text.starts_with("WILL NOT APPLY") && text.contains("app/b.yaml"), "{text}");
+    }
+}

@@ -134,8 +134,7 @@ impl Examiner<'_> {
             // The name of a patch can be a pattern, or of no importance.
             let may_be_patch = self.effect.target.is_edits()
                 || self.patch_files.as_ref().is_some_and(|patches| !patches.is_empty());
-            if lacks_name(object) && !may_be_patch {
-                let refusal = missing_name();
+            if let Some(refusal) = missing_identity(object).filter(|_| !may_be_patch) {
                 let place = self.sources.locate_field(object, &refusal.pointer);
                 self.errors.push(error(object, String::new(), &refusal, place));
             }
@@ -147,7 +146,11 @@ impl Examiner<'_> {
                 refusals = self.refusals(&Value::Null, object, Form::Base)?;
                 refusals.retain(|refusal| refusal.pointer.as_str().starts_with("/metadata/name"));
             } else if object.get("apiVersion").is_none() && !self.effect.target.is_edits() {
-                refusals.push(missing_api_version());
+                refusals.push(missing_field("apiVersion"));
+            } else if !self.effect.target.is_edits() {
+                // A kind such as `Configmap` makes no object either.
+                refusals = self.refusals(&Value::Null, object, Form::Base)?;
+                refusals.retain(|refusal| refusal.pointer.as_str() == "/kind");
             }
             for refusal in refusals {
                 let documents = self.sources.documents_of(object);
@@ -177,7 +180,7 @@ impl Examiner<'_> {
                 self.refusals(before, object, form)?
             } else if form == Form::Base && !self.effect.target.is_edits() {
                 let had_one = before.is_null() || before.get("apiVersion").is_some();
-                Vec::from_iter(had_one.then(missing_api_version))
+                Vec::from_iter(had_one.then(|| missing_field("apiVersion")))
             } else {
                 continue;
             };
@@ -321,6 +324,18 @@ fn immutable_field(pointer: &Pointer, before: &Value) -> Mismatch {
     }
 }
 
+fn missing_identity(object: &Value) -> Option<Mismatch> {
+    let has = |field| object.pointer(field).is_some();
+    if has("/apiVersion")
+        && has("/metadata/name")
+        && !has("/kind")
+        && !text(object, "/apiVersion").contains(".config.k8s.io/")
+    {
+        return Some(missing_field("kind"));
+    }
+    lacks_name(object).then(missing_name)
+}
+
 /// Whether an object of a built-in kind has no name, or one that YAML reads as a number or a boolean.
 fn lacks_name(object: &Value) -> bool {
     // A template such as `{{ name }}` reads as a map.
@@ -341,9 +356,9 @@ fn missing_name() -> Mismatch {
     }
 }
 
-fn missing_api_version() -> Mismatch {
+fn missing_field(name: &str) -> Mismatch {
     Mismatch {
-        pointer: Pointer::default().join("apiVersion"),
+        pointer: Pointer::default().join(name),
         message: "missing required field".to_owned(),
         hint: "every object has one".to_owned(),
         is_omission: true,
@@ -369,7 +384,7 @@ pub(super) fn warning(object: &Value, effect: &str, mismatch: &Mismatch) -> Plan
 fn subject(object: &Value) -> String {
     let (kind, name) = (text(object, "/kind"), text(object, "/metadata/name"));
     match text(object, "/metadata/namespace") {
-        _ if name.is_empty() => kind.to_owned(),
+        _ if kind.is_empty() || name.is_empty() => format!("{kind}{name}"),
         "" => format!("{kind} {name}"),
         namespace => format!("{kind} {namespace}/{name}"),
     }

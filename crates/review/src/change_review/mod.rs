@@ -161,7 +161,7 @@ impl<'c> ChangeReview<'c> {
         notes.extend(totals::cost(&plans, &places, context));
         notes.extend(places.merge(plans.iter().map(|plan| plan.closing_notes.clone())));
         if context.masker.is_some() && hides_secret(&rows, &sources) {
-            let text = "What looks like a secret is hidden here; equal numbers mean equal values.";
+            let text = "What looks like a secret is hidden here.";
             notes.push(Placed::everywhere(Part::Note(vec![Span::text(text)])));
         }
         let findings = findings::merge(&plans, &places);
