@@ -167,8 +167,10 @@ fn declares_secret_kind(line: &str) -> bool {
 fn has_plain_value(template: &str) -> bool {
     let is_plain = |value: &str| {
         let value = value.split(" #").next().unwrap_or(value).trim();
-        let says_nothing =
-            ["", "{}", "\"\"", "''"].contains(&value) || value.starts_with(['|', '>']);
+        let opens_block = value.strip_prefix(['|', '>']).is_some_and(|indicators| {
+            indicators.len() <= 2 && indicators.chars().all(|c| matches!(c, '+' | '-' | '1'..='9'))
+        });
+        let says_nothing = opens_block || ["", "{}", "\"\"", "''"].contains(&value);
         !says_nothing && !value.contains("{{")
     };
     let mut holder = None;

@@ -9,6 +9,7 @@ use countersign_manifest::span::{Node, NodeKind};
 use countersign_manifest::{Limits, object, read};
 use serde_json::Value;
 
+use super::escapes::Unescaped;
 use super::{hcl_literals, text, values};
 
 /// The arguments of a module call that are no variables. They say which code runs, so they stay visible.
@@ -72,8 +73,11 @@ impl DeclaredSecrets {
 
     /// Adds the values of built Secrets.
     pub fn add_secret_values<'v>(&mut self, values: impl IntoIterator<Item = &'v String>) {
-        let lines = values.into_iter().flat_map(|value| value.lines());
-        self.secret_lines.extend(lines.map(|line| line.trim().to_owned()));
+        for line in values.into_iter().flat_map(|value| value.lines()).map(str::trim) {
+            self.secret_lines.insert(line.to_owned());
+            // A template may have escaped the value, as `toJson` and `urlquery` do.
+            self.secret_lines.extend(Unescaped::of(line).map(|plain| plain.text));
+        }
     }
 
     /// Adds the path of an edited file. A Secret often has the name of its application, as that of a
@@ -244,6 +248,15 @@ variable "plain" {
             ("a.tf", "resource \"a\" \"b\" { pin = 1 }", "resource \"a\" \"b\" { pin = 1 }"),
         ] {
             assert_eq!(masked(&declared, path, source), expected);
+        }
+    }
+
+    #[test]
+    fn a_chart_value_is_found_if_a_template_escapes_it() {
+        for secret in [r#"["Zx81\u0026kq"]"#, "amqp://shop:Zx81%26kq@queue"] {
+            let mut declared = DeclaredSecrets::default();
+            declared.add_secret_values(&[secret.to_owned()]);
+            assert_eq!(masked(&declared, "values.yaml", "a: Zx81&kq\n"), "a: *\n");
         }
     }
 
