@@ -17,6 +17,7 @@ mod references;
 mod removals;
 mod repairs;
 mod rows;
+mod secret_keys;
 mod sections_cluster;
 mod sections_storage;
 mod sections_traffic;

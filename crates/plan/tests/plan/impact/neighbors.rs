@@ -105,7 +105,10 @@ fn budgets_autoscalers_claims_and_bindings_are_compared_with_their_workload() {
         json!({"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}});
     let together = single.clone().live(WEB, &format!("{POD}/affinity"), affinity);
     table.row("on one node", &together.update(WEB, "/spec/replicas", json!(2)), "M!", ".");
-    table.says(&single.update(WEB, "/spec/replicas", json!(2)), "R~", "attaches to one node only");
+    let claim = "/PersistentVolumeClaim/shop/data-db-0";
+    let local = single.clone().live(claim, "/spec/storageClassName", json!("local-path"));
+    table.row("local volume", &local.update(WEB, "/spec/replicas", json!(2)), "M!", ".");
+    table.says(&single.update(WEB, "/spec/replicas", json!(2)), "R~", "on a second node");
 
     let at = format!("{POD}/automountServiceAccountToken");
     table.says(&folder([]).update(WEB, &at, json!(false)), "O~", "the rights of RoleBinding web");

@@ -7,19 +7,19 @@ use super::harness::{Table, Trial, set};
 use super::neighbors::{custom, folder};
 use super::rows::object;
 
-const WEB: &str = "apps/Deployment/shop/web";
+pub(super) const WEB: &str = "apps/Deployment/shop/web";
 
-fn with(mut object: Value, pointer: &str, value: Value) -> Value {
+pub(super) fn with(mut object: Value, pointer: &str, value: Value) -> Value {
     set(&mut object, pointer, value);
     object
 }
 
-fn named(object: Value, name: &str) -> Value {
+pub(super) fn named(object: Value, name: &str) -> Value {
     with(object, "/metadata/name", json!(name))
 }
 
 /// Checks a row whose alarm is dropped, and that the change still needs people.
-fn signed_row(table: &mut Table, case: &str, trial: &Trial, class: &str, flags: &str) {
+pub(super) fn signed_row(table: &mut Table, case: &str, trial: &Trial, class: &str, flags: &str) {
     table.row(case, trial, class, flags);
     let name = trial.cases()[0].id.to_string();
     table.check(case, trial.run().of(&name).is_in_doubt(), "needs no signature");
@@ -128,6 +128,7 @@ fn a_selector_takes_the_place_of_endpoints() {
         deleted.clone().update("/Service/shop/x", "/spec/selector", json!({"app": app}))
     };
     table.says(&deleted, "O!", "no endpoints left");
+    table.says(&deleted.clone().delete("/Service/shop/x"), "O~", "if they still use it");
     table.says(&selecting("web"), "O~", "selects pods instead");
     table.end();
 }
@@ -317,29 +318,6 @@ fn a_workload_of_another_kind_gains_only_what_the_old_one_lacked() {
 }
 
 #[test]
-fn a_key_that_no_reader_names_can_go() {
-    let mut table = Table::default();
-    let dropped = |container: Value| {
-        let keys = json!({"encryptedData": {"old": "AgA", "kept": "AgB"}});
-        let sealed = named(custom("bitnami.com/v1alpha1", "SealedSecret", keys), "login");
-        folder([sealed, custom("v1", "Pod", json!({"containers": [container]}))]).update(
-            "bitnami.com/SealedSecret/shop/login",
-            "/spec/encryptedData",
-            json!({"kept": "AgB"}),
-        )
-    };
-    let reading = |key: &str| json!({"env": [{"name": "A", "valueFrom": {"secretKeyRef": {"name": "login", "key": key}}}]});
-    signed_row(&mut table, "unread", &dropped(reading("kept")), "R~", ".");
-    table.row("read", &dropped(reading("old")), "O~", ".");
-    let all = with(reading("kept"), "/envFrom", json!([{"secretRef": {"name": "login"}}]));
-    table.row("all", &dropped(all), "O~", ".");
-    let by_driver = with(reading("kept"), "/nodePublishSecretRef", json!({"name": "login"}));
-    table.row("driver", &dropped(by_driver), "O~", ".");
-    table.row("unknown", &dropped(json!({})), "O~", ".");
-    table.end();
-}
-
-#[test]
 fn a_corrected_route_or_certificate_raises_no_alarm() {
     const ROUTE: &str = "gateway.networking.k8s.io/HTTPRoute/shop/x";
     let mut table = Table::default();
@@ -450,22 +428,6 @@ fn a_paused_schedule_guards_nothing() {
 }
 
 #[test]
-fn a_template_with_all_former_keys_loses_none() {
-    let mut table = Table::default();
-    let spec = json!({"data": [{"secretKey": "user"}, {"secretKey": "host"}], "target": {}});
-    let with_template = |data: Value| {
-        folder([custom("external-secrets.io/v1", "ExternalSecret", spec.clone())]).update(
-            "external-secrets.io/ExternalSecret/shop/x",
-            "/spec/target/template",
-            json!({"data": data}),
-        )
-    };
-    signed_row(&mut table, "all", &with_template(json!({"user": "a", "host": "b"})), "R~", ".");
-    table.row("fewer", &with_template(json!({"user": "a"})), "O~", ".");
-    table.end();
-}
-
-#[test]
 fn another_spelling_of_a_url_is_no_other_source() {
     let mut table = Table::default();
     let spec = json!({"url": "https://git.example/shop"});
@@ -478,29 +440,6 @@ fn another_spelling_of_a_url_is_no_other_source() {
     };
     signed_row(&mut table, "same", &with_url("https://git.example/Shop.git"), "R~", ".");
     table.row("other", &with_url("https://git.example/other"), "O~", ".");
-    table.end();
-}
-
-#[test]
-fn the_first_reader_of_a_secret_misses_no_old_key() {
-    let mut table = Table::default();
-    let spec = json!({"target": {"template": {"data": {"client_id": "a"}}}});
-    let writer = named(custom("external-secrets.io/v1", "ExternalSecret", spec), "login");
-    let rename_key = |trial: Trial| {
-        let name = "external-secrets.io/ExternalSecret/shop/login";
-        trial.update(name, "/spec/target/template/data", json!({"CLIENT_ID": "a"}))
-    };
-    let at = "/spec/template/spec/containers/0/envFrom";
-    let reads = json!([{"secretRef": {"name": "login"}}]);
-    let first = rename_key(folder([writer.clone()])).update(WEB, at, reads.clone());
-    signed_row(&mut table, "first reader", &first, "R~", ".");
-    let labelled = rename_key(folder([writer.clone()])).update(
-        WEB,
-        "/metadata/labels",
-        json!({"team": "login"}),
-    );
-    table.row("no reader", &labelled, "O~", ".");
-    table.row("old reader", &rename_key(folder([writer]).live(WEB, at, reads)), "O~", ".");
     table.end();
 }
 
@@ -531,4 +470,19 @@ fn a_pod_in_the_network_of_its_node_has_its_ports_there_already() {
         let assessed = pod.clone().update(WEB, at, ports).run();
         assert_eq!(assessed.of(WEB).flags.contains(&Flag::Host), is_new, "{number}");
     }
+}
+
+#[test]
+fn a_retained_volume_keeps_its_data() {
+    let mut table = Table::default();
+    for (policy, class) in [("Retain", "O~"), ("Delete", "D?")] {
+        let spec = json!({"spec": {"persistentVolumeReclaimPolicy": policy}});
+        let volume = object("v1", "PersistentVolume", "", spec);
+        table.says(
+            &folder([volume]).delete("/PersistentVolume//x"),
+            class,
+            "a claim that is bound",
+        );
+    }
+    table.end();
 }

@@ -97,9 +97,8 @@ fn describe(edge: &Edge) -> Option<(Class, String)> {
             (DISRUPTIVE, format!("{to} stops scaling: a container of {from} has no {part} request"))
         }
         edge_types::CLAIM_SHARED => {
-            let stuck =
-                if part == "rollout" { "a rolling update" } else { "a pod on another node" };
-            (DISRUPTIVE, format!("if {to} attaches to one node only, {stuck} of {from} hangs"))
+            let stuck = if part == "rollout" { "a rolling update" } else { "a pod" };
+            (DISRUPTIVE, format!("{stuck} of {from} may hang if it needs {to} on a second node"))
         }
         edge_types::RIVAL => (
             OUTAGE,

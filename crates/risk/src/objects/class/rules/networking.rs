@@ -258,6 +258,13 @@ fn classify_lost_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
         out.add(OUTAGE, POSSIBLE, rule, says);
     } else if text(changed, "/spec/type") == "ExternalName" {
         out.add(OUTAGE, POSSIBLE, rule, "its Service points at an external name instead");
+    } else if context.change_for(&service).is_some() && changed.is_null() {
+        out.add(
+            OUTAGE,
+            POSSIBLE,
+            rule,
+            "its Service is deleted too, so clients fail if they still use it",
+        );
     } else {
         out.add(OUTAGE, CERTAIN, rule, "its Service has no endpoints left");
     }

@@ -81,7 +81,10 @@ fn check_volume_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     } else {
         "a claim that is bound to it may lose its data"
     };
-    if bound {
+    if kept && !context.has_server_preview() {
+        // Git's history has the manifest, with which the data can be reached again.
+        out.add(OUTAGE, POSSIBLE, rule, says);
+    } else if bound {
         out.add(DATA_LOSS, POSSIBLE, rule, says);
     } else if !context.has_server_preview() {
         // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.

@@ -31,6 +31,9 @@ const NEIGHBORS: [(&str, &str); 6] = [
     ("keda.sh", "ScaledObject"),
 ];
 
+/// The storage classes of k3s and OpenEBS whose volumes keep all their pods on one node.
+const NODE_LOCAL_CLASSES: [&str; 2] = ["local-path", "openebs-hostpath"];
+
 /// One pod, in the unit of [`quantity_in_nanos`].
 const ONE: i128 = 1_000_000_000;
 
@@ -299,7 +302,10 @@ impl<'a> Namespace<'a> {
             let Some(claim) = claims.find(|claim| claim.id.name == name) else { continue };
             let modes: Vec<&str> = strings(claim.value, "/spec/accessModes").collect();
             let is_exclusive = match modes.as_slice() {
-                ["ReadWriteOnce"] => !stays_on_one_node(workload.pod()),
+                ["ReadWriteOnce"] => {
+                    let class = text(claim.value, "/spec/storageClassName");
+                    !NODE_LOCAL_CLASSES.contains(&class) && !stays_on_one_node(workload.pod())
+                }
                 ["ReadWriteOncePod"] => true,
                 _ => false,
             };

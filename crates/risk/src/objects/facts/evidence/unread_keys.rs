@@ -20,8 +20,7 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
     }
     let secret = written_secrets(graph, graph.node(&change.id)?, Side::Before).pop()?;
     graph.request(|lists| required_lists::mentions(lists, &secret.name));
-    let names_any =
-        |object: &Value, keys: &BTreeSet<&str>| has_text(object, &|text| keys.contains(text));
+    let names_any = |object: &Value, keys: &BTreeSet<&str>| names_key(object, keys, &secret.name);
     let readers: Vec<(&Node<'_>, &Value)> = graph
         .nodes
         .iter()
@@ -43,6 +42,15 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
             || walk(object).any(|part| text(part, "/secretRef/name") == secret.name)
     })?;
     readers.iter().all(is_served).then(|| Evidence::KeysUnread.edge(&change.id, witness.id))
+}
+
+/// Whether an object has one of the `keys` anywhere but in a reference to another Secret.
+fn names_key(object: &Value, keys: &BTreeSet<&str>, secret: &str) -> bool {
+    let mentions = walk(object).filter_map(Value::as_str).filter(|text| keys.contains(text));
+    let of_others = walk(object).filter_map(|part| part.get("secretKeyRef")).filter(|reference| {
+        keys.contains(text(reference, "/key")) && ![secret, ""].contains(&text(reference, "/name"))
+    });
+    mentions.count() > of_others.count()
 }
 
 /// Whether a part of an object names a Secret, and no key of it.
