@@ -13,6 +13,7 @@ use countersign_project::custody::masked::Masker;
 use countersign_project::secrets::{Field, values};
 use serde_json::Value;
 
+use super::source_diffs::PLACEHOLDERS;
 use super::span::{Line, Span};
 use super::untrusted::Untrusted;
 use super::view_model::Quote;
@@ -101,9 +102,7 @@ pub fn mask_file(file: &FileChange, masker: &Masker) -> FileChange {
             });
         }
         // A number for what the plan has hidden already would make different secrets look equal.
-        found.retain(|range| {
-            !matches!(text.get(range.clone()), Some("(hidden)" | "(hidden, old)" | "(hidden, new)"))
-        });
+        found.retain(|range| !PLACEHOLDERS.contains(&text.get(range.clone()).unwrap_or_default()));
         masker.mask_source(text, found).to_string()
     };
     let (before, after) = (file.before.as_ref().map(mask), file.after.as_ref().map(mask));

@@ -1,5 +1,7 @@
 //! Shows the edits of source files that a plan binds beside its objects.
 
+use std::collections::BTreeSet;
+
 use countersign_core::document::ids::Digest;
 use countersign_core::document::source_edit::{
     Hunk, SourceContent, SourceEdit, SourceKind, SourceLine,
@@ -20,6 +22,15 @@ use super::text_diff::{self, DiffLine, FileDiff};
 
 /// The most characters that the header of a hunk has.
 const MAX_PLACE_LENGTH: usize = 200;
+
+const HIDDEN: &str = "(hidden)";
+const HIDDEN_OLD: &str = "(hidden, old)";
+const HIDDEN_NEW: &str = "(hidden, new)";
+// The two sides need different words, or two secrets that swap places would show no difference.
+const MOVED_AWAY: &str = "(hidden, moved away)";
+const MOVED_HERE: &str = "(hidden, moved here)";
+/// All that can stand for the rest of a hidden line.
+pub(super) const PLACEHOLDERS: [&str; 5] = [HIDDEN, HIDDEN_OLD, HIDDEN_NEW, MOVED_AWAY, MOVED_HERE];
 
 /// The diffs of all files that people have edited: the sources that a plan binds, and its own files
 /// unless a build has made them.
@@ -116,8 +127,9 @@ pub(super) fn of_edit(edit: &SourceEdit, detail: Detail, masker: Option<&PageMas
         }
         SourceContent::Hunks(_) | SourceContent::PlacedHunks(_) => {
             let hunks = edit.hunks().unwrap_or_default();
+            let moved = moved_secrets(&hunks);
             for hunk in &hunks {
-                add_hunk(edit, *hunk, detail, masker, &mut shown);
+                add_hunk(edit, *hunk, &moved, detail, masker, &mut shown);
             }
             if hunks.iter().flat_map(|hunk| hunk.lines).any(is_hidden_change) {
                 shown.lines.push(note("What looks like a secret is hidden: read it in Git."));
@@ -133,12 +145,14 @@ pub(super) fn of_edit(edit: &SourceEdit, detail: Detail, masker: Option<&PageMas
 fn add_hunk(
     edit: &SourceEdit,
     hunk: Hunk<'_>,
+    moved: &BTreeSet<Digest>,
     detail: Detail,
     masker: Option<&PageMasker>,
     shown: &mut FileDiff,
 ) {
     let side = |has: fn(&SourceLine) -> bool| {
-        Some(hunk.lines.iter().filter(|line| has(line)).map(readable).collect::<String>())
+        let lines = hunk.lines.iter().filter(|line| has(line));
+        Some(lines.map(|line| readable(line, moved)).collect::<String>())
     };
     let mut part = FileChange {
         path: edit.path.clone(),
@@ -162,6 +176,7 @@ fn add_hunk(
 
 /// The header of a hunk, with its place as Git shows the enclosing function.
 fn place_line(edit: &SourceEdit, hunk: Hunk<'_>, masker: Option<&PageMasker>) -> String {
+    let readable = |line| readable(line, &BTreeSet::new());
     let mut lines = Vec::from_iter(hunk.place.unwrap_or_default().iter().map(readable));
     if is_manifest_name(&edit.path) {
         // The place encloses the first line of the hunk, which may belong to the key before the edit.
@@ -181,20 +196,35 @@ fn place_line(edit: &SourceEdit, hunk: Hunk<'_>, masker: Option<&PageMasker>) ->
     sanitize(header.trim_end(), TextKind::Source, MAX_PLACE_LENGTH)
 }
 
-/// A digest of one line would let readers of a comment guess its secret, so none is shown.
-fn readable(line: &SourceLine) -> String {
-    let visible = line.visible().unwrap_or_default();
-    match line {
-        SourceLine::Shown(_) => visible.to_owned(),
-        SourceLine::Hidden { .. } if !line.is_new() => format!("{visible}(hidden, old)\n"),
-        SourceLine::Hidden { .. } if !line.is_old() => format!("{visible}(hidden, new)\n"),
-        SourceLine::Hidden { .. } => format!("{visible}(hidden)\n"),
+/// The digests of the hidden lines that an edit both removes and adds.
+fn moved_secrets(hunks: &[Hunk<'_>]) -> BTreeSet<Digest> {
+    let (mut removed, mut added) = (BTreeSet::new(), BTreeSet::new());
+    for line in hunks.iter().flat_map(|hunk| hunk.lines).filter(|line| is_hidden_change(line)) {
+        if let SourceLine::Hidden { sha256, .. } = line {
+            let side = if line.is_new() { &mut added } else { &mut removed };
+            side.insert(*sha256);
+        }
     }
+    &removed & &added
+}
+
+/// A digest of one line would let readers of a comment guess its secret, so none is shown.
+fn readable(line: &SourceLine, moved: &BTreeSet<Digest>) -> String {
+    let visible = line.visible().unwrap_or_default();
+    let SourceLine::Hidden { sha256, .. } = line else { return visible.to_owned() };
+    let placeholder = match (line.is_old(), line.is_new()) {
+        (true, true) => HIDDEN,
+        (true, false) if moved.contains(sha256) => MOVED_AWAY,
+        (true, false) => HIDDEN_OLD,
+        (false, _) if moved.contains(sha256) => MOVED_HERE,
+        (false, _) => HIDDEN_NEW,
+    };
+    format!("{visible}{placeholder}\n")
 }
 
 /// An added line as it is shown if both sides have it.
 pub(super) fn as_unchanged(line: &str) -> String {
-    line.replace("(hidden, new)", "(hidden)")
+    line.replace(HIDDEN_NEW, HIDDEN)
 }
 
 fn is_hidden_change(line: &SourceLine) -> bool {

@@ -12,6 +12,8 @@ mod doubts;
 mod gate;
 mod generated;
 mod guards;
+mod hidden_values;
+mod mistakes;
 mod new_entry_points;
 mod nothing_invented;
 mod one_planner;

@@ -3,7 +3,7 @@
 use super::diff::{CLAIM, with_programs, without_project};
 use crate::team::requests::team::{Team, config_map};
 
-const CHART: &str = "apiVersion: v2\nname: web\nversion: 1.0.0\n";
+pub(super) const CHART: &str = "apiVersion: v2\nname: web\nversion: 1.0.0\n";
 const SIZE: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {size: '{{ .Values.size }}'}\n";
 
@@ -80,26 +80,6 @@ fn files_that_declare_the_same_application_are_separate_clusters() {
 }
 
 #[test]
-fn a_secret_with_the_name_of_its_folder_hides_values_and_no_remark() {
-    let overlay = "secretGenerator: [{name: login, envs: [login.env]}]\n";
-    let team = without_project(&[
-        ("helpdesk/kustomization.yaml", overlay),
-        ("helpdesk/login.env", "A=x\n"),
-    ]);
-    team.write("helpdesk/login.env", "A=helpdesk\nB=CANARY-horse\n");
-    team.write(
-        "helpdesk/kustomization.yaml",
-        &format!("{overlay}# the helpdesk logs in\n# A: helpdesk\n# CANARY-horse\n"),
-    );
-    let text = review(&team, "true");
-    assert!(text.contains("the helpdesk logs in"), "{text}");
-    assert!(
-        ["=helpdesk", "A: helpdesk", "CANARY"].iter().all(|value| !text.contains(value)),
-        "{text}"
-    );
-}
-
-#[test]
 fn a_file_that_a_new_overlay_does_not_list_is_shown() {
     for (team, is_project) in
         [(without_project(&[("README.md", "")]), false), (Team::new("", &[]), true)]
@@ -140,7 +120,7 @@ fn a_limit_says_that_it_counts_files() {
     assert!(text.contains("too_many_deletes, which counts deleted files as objects"), "{text}");
 }
 
-const WEB: &str = "apiVersion: apps/v1
+pub(super) const WEB: &str = "apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web, namespace: shop}
 spec:
@@ -269,18 +249,6 @@ fn a_root_that_moves_deletes_nothing_and_passes_no_threshold() {
 }
 
 #[test]
-fn a_rendered_manifest_without_a_version_is_an_error_and_has_no_path() {
-    let team = without_project(&[
-        ("app/kustomization.yaml", "resources: [web.yaml]\n"),
-        ("app/web.yaml", WEB),
-        ("app/space.yaml", "piVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n"),
-        ("root/app.yaml", &application("path: app")),
-    ]);
-    let text = review(&team, "sed -i 's/]/, space.yaml]/' app/kustomization.yaml");
-    assert!(text.starts_with("WILL NOT APPLY") && !text.contains("_cluster"), "{text}");
-}
-
-#[test]
 fn a_secret_that_a_hook_is_named_after_is_not_missing() {
     let team =
         without_project(&[("app/web.yaml", WEB), ("root/app.yaml", &application("path: app"))]);
@@ -342,17 +310,6 @@ fn deleting_a_duplicate_repairs_the_entry_point_and_deletes_no_object() {
     ]);
     let text = review(&team, "rm live/copy.yaml");
     assert!(text.contains("Repairs the build") && !text.contains("DATA-LOSS"), "{text}");
-}
-
-#[test]
-fn a_syntax_error_in_the_only_manifest_has_the_line_of_its_file() {
-    let two = format!("{}---\n{}", config_map("a"), config_map("b"));
-    for (setting, place) in [("namePrefix: x-", "app/two.yaml:10"), ("", "app/two.yaml: line 10")] {
-        let overlay = format!("resources: [two.yaml]\n{setting}\n");
-        let team = without_project(&[("app/kustomization.yaml", &overlay), ("app/two.yaml", &two)]);
-        let (code, text) = team.run(&with_programs("echo 'a: b: c' >>app/two.yaml; cs -q diff"));
-        assert!(code != 0 && text.contains(place), "{text}");
-    }
 }
 
 #[test]
@@ -430,19 +387,6 @@ fn a_chart_keeps_another_namespace_where_kustomize_lets_it() {
 }
 
 #[test]
-fn a_secret_number_is_hidden_although_helm_prints_it_with_an_exponent() {
-    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\ndata: {a: {{ .Values.word | toString | b64enc }} }\n";
-    let team = without_project(&[
-        ("web/Chart.yaml", CHART),
-        ("web/values.yaml", "word: zebra\n"),
-        ("web/templates/a.yaml", secret),
-    ]);
-    let json =
-        team.ok(&with_programs("echo 'word: 91827364' >web/values.yaml; cs -q diff -o json"));
-    assert!(json.contains("+word:") && !json.contains("1827364"), "{json}");
-}
-
-#[test]
 fn a_root_that_joins_another_deletes_nothing() {
     let other = application("path: b").replace("name: app", "name: other");
     let team = without_project(&[
@@ -507,25 +451,6 @@ fn the_first_class_of_a_claim_is_refused_only_under_a_condition() {
 }
 
 #[test]
-fn a_new_object_without_a_name_will_not_apply() {
-    let manifest = config_map("a");
-    let root = application("path: web");
-    let files = [
-        ("web/templates/a.yaml", manifest.as_str()),
-        ("web/Chart.yaml", CHART),
-        ("root/app.yaml", &root),
-    ];
-    for count in 1..=files.len() {
-        let team = without_project(&files[..count]);
-        let text = review(
-            &team,
-            r#"printf 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ""}\n' >web/templates/b.yaml"#,
-        );
-        assert!(text.starts_with("WILL NOT APPLY") && text.contains("is empty"), "{count}: {text}");
-    }
-}
-
-#[test]
 fn the_edit_of_a_workflow_is_shown_and_changes_no_object() {
     let team = without_project(&[
         ("app/a.yaml", &config_map("a")),
@@ -552,10 +477,37 @@ fn an_overlay_that_is_commented_out_is_text() {
 }
 
 #[test]
-fn a_new_object_with_a_mistaken_kind_will_not_apply() {
-    let team = without_project(&[("app/a.yaml", &config_map("a"))]);
-    for mistake in ["s/ConfigMap/Configmap/", "s/kind:/Kind:/"] {
-        let text = review(&team, &format!("sed {mistake} app/a.yaml >app/b.yaml"));
-        assert!(text.starts_with("WILL NOT APPLY") && text.contains("app/b.yaml"), "{text}");
-    }
+fn a_second_way_into_a_bootstrapped_directory_is_no_second_cluster() {
+    let pointer = |name: &str| {
+        format!(
+            "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {{name: {name}, namespace: flux-system}}\n\
+             spec: {{path: ./clusters/lab, prune: true, sourceRef: {{kind: GitRepository, name: flux-system}}}}\n"
+        )
+    };
+    let team = without_project(&[
+        ("start/kustomization.yaml", "resources: [lab.yaml]\n"),
+        ("start/lab.yaml", &pointer("lab")),
+        ("clusters/lab/flux-system/kustomization.yaml", "resources: [gotk-sync.yaml]\n"),
+        ("clusters/lab/flux-system/gotk-sync.yaml", &pointer("flux-system")),
+        ("clusters/lab/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("clusters/lab/web.yaml", &pointer("web").replace("clusters/lab", "web")),
+        ("web/a.yaml", &config_map("a")),
+        ("web/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "rm web/claim.yaml");
+    assert!(text.contains("Plan: 1 to destroy"), "{text}");
+}
+
+#[test]
+fn a_new_release_shows_its_values() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: web")),
+        ("web/Chart.yaml", CHART),
+        ("web/templates/a.yaml", SIZE),
+    ]);
+    let second = application("path: web, helm: {valueFiles: [../values/b.yaml]}");
+    team.write("root/b.yaml", &second.replace("name: app", "name: b").replace(": shop", ": b"));
+    team.write("values/b.yaml", "size: large\nretention: 30d\n");
+    let text = review(&team, "true");
+    assert!(text.contains("+retention: 30d"), "{text}");
 }

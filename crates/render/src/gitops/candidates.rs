@@ -92,8 +92,12 @@ impl Engine {
                 if controller == Renderer::Flux {
                     folder = root_above(folder, &instance_roots, tree);
                 }
+                // The kustomization of a root may leave out the files that say where Flux starts.
+                let of_root = reads.keys().find(|file| split(file).0 == folder);
+                let of_root = of_root.filter(|_| folder != split(&mark).0);
                 let new = Candidate { controller, marks: BTreeSet::new() };
-                found.entry(folder.to_owned()).or_insert(new).marks.insert(mark);
+                let candidate = found.entry(folder.to_owned()).or_insert(new);
+                candidate.marks.insert(of_root.map_or(mark, |file| (*file).clone()));
             }
         }
         Ok(separate_files(found, tree))

@@ -206,6 +206,15 @@ impl<'o> Sources<'o> {
     /// The line that the message of a failed build is about.
     pub(super) fn locate_fault(&self, fault: &BuildFault) -> Result<Option<Place>, WorkflowError> {
         let message = &fault.full_message;
+        if let Some(path) = message.strip_suffix(" is outside the repository") {
+            // The line may be an old one, which the build only reaches now.
+            let names_it = |line: &str| !is_comment(line) && words(line).any(|word| word == path);
+            let places = self
+                .files
+                .iter()
+                .filter_map(|file| Some((file.path.clone(), find_line(&file.after, names_it)?)));
+            return Ok(only(places));
+        }
         let place = if let Some(missing) = message.strip_suffix(" does not exist") {
             self.locate_reference(missing)?
         } else if fault.cause == ApplyErrorCause::Values {

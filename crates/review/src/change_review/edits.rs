@@ -76,6 +76,16 @@ impl Edit {
         &self.uncut.as_ref().unwrap_or(&self.diff).lines
     }
 
+    /// Whether it adds a file of settings, such as the values of a release. The rows of a whole chart
+    /// have those settings, but do not tell them from its defaults.
+    fn adds_settings(&self) -> bool {
+        let is_of_object = |line: &String| line.starts_with("apiVersion:");
+        let is_new_data = |content: &Content| {
+            content.is_new && !content.lines.is_empty() && !content.lines.iter().any(is_of_object)
+        };
+        self.path.contains("values") && self.content.as_ref().is_some_and(is_new_data)
+    }
+
     /// Whether all that reads the file was rendered.
     pub(super) fn is_rendered(&self) -> bool {
         matches!(self.reading, Reading::Cause | Reading::PossibleCause | Reading::NoEffect)
@@ -255,6 +265,7 @@ pub(super) fn unexplained<'e>(
         let mut shown = Vec::new();
         for (hunk, as_shown) in hunks.iter().zip(split_hunks(&edit.diff.lines)) {
             let is_explained = match reading {
+                Reading::Cause if edit.adds_settings() => values.take_fields(hunk),
                 // Of several hunks or settings, one may set a value that nothing reads.
                 Reading::Cause => {
                     let is_reflected = hunks.len() == 1 || !values.leave_out(hunk);

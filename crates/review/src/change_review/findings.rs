@@ -115,6 +115,14 @@ pub(crate) fn of_plan(
     });
     all.extend(warnings.map(|finding| (Severity::Warning, String::new(), finding)));
 
+    // Without a project, nobody can accept a broken build, so what else they would have to accept is noise.
+    let is_denied_as_broken = context.environments_are_guessed
+        && !context.is_verbose
+        && effect.is_broken()
+        && verdict
+            .deny
+            .iter()
+            .any(|denial| acceptable_rule(&denial.rule) == Some(AcceptableRule::WillNotApply));
     let mut findings = Vec::new();
     for (severity, demand, finding) in all {
         let rule = acceptable_rule(&finding.rule);
@@ -133,7 +141,7 @@ pub(crate) fn of_plan(
             message.clear();
         }
         if is_about_gap || is_build_error {
-            if severity == Severity::Warning {
+            if severity == Severity::Warning || (is_denied_as_broken && !is_apply_error) {
                 continue;
             }
             (id, message) = (None, Line::new());

@@ -97,7 +97,9 @@ pub(super) fn danger(
         _ if risk.class == Class::Outage && risk.is_only_possible => {
             ("OUTAGE (possible)".to_owned(), worst)
         }
-        (Some(word), _) if object.is_conditional => (format!("{word} (possible)"), worst),
+        (Some(word), _) if object.is_conditional || object.description.verb == Verb::Move => {
+            (format!("{word} (possible)"), worst)
+        }
         // A deletion is certain, even where its loss is not. But a Secret may hold only what Git has.
         (Some(word @ "DATA-LOSS"), _)
             if risk.is_only_possible

@@ -204,7 +204,8 @@ fn plan_notes(
         lines.push([start, names].concat());
     }
     let fields = objects.iter().flat_map(|object| object.description.fields());
-    let mut values = fields.flat_map(|field| field.before.iter().chain(&field.after));
+    let names = objects.iter().filter(|object| object.has_effect()).map(|object| &object.id.name);
+    let mut values = fields.flat_map(|field| field.before.iter().chain(&field.after)).chain(names);
     if values.any(|value| value.contains(UNKNOWN_VALUE) && !value.contains(VARYING_VALUE)) {
         let placeholder = Span::Command(format!("{UNKNOWN_VALUE}..."));
         let meaning = Span::text(" stands for a value that is encrypted or only in the cluster.");

@@ -40,9 +40,16 @@ fn latest(change: &Change) -> &Value {
     if change.after.is_null() { &change.before } else { &change.after }
 }
 
+/// People also write the name of a release into their own manifests, but not these labels.
+fn is_from_chart(object: &Value) -> bool {
+    let label = |name: &str| text(object, &format!("/metadata/labels/{name}"));
+    ["app.kubernetes.io~1managed-by", "heritage"].iter().any(|name| label(name) == "Helm")
+        || ["helm.sh~1chart", "chart"].iter().any(|name| !label(name).is_empty())
+}
+
 fn release_label(change: &Change) -> Option<&str> {
     let mut labels = RELEASE_LABELS.iter().map(|label| text(latest(change), label));
-    labels.find(|name| !name.is_empty())
+    labels.find(|name| !name.is_empty()).filter(|_| is_from_chart(latest(change)))
 }
 
 /// The name that Flux or Argo CD gives to Helm.

@@ -137,6 +137,9 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
                 rest.parts.retain(
                     |part| !matches!(part, Part::Field(field) if keys.contains(&field_key(field))),
                 );
+                if rest.parts.is_empty() {
+                    rest.risk.flags.retain(|flag| !description.risk.flags.contains(flag));
+                }
                 told.extend(description.effects.iter().cloned());
             }
         }
@@ -223,12 +226,13 @@ fn shared_fields<'e>(entries: &[&Entry<'e>]) -> Vec<(BTreeSet<usize>, Vec<&'e Fi
     group_by(by_holders)
 }
 
-/// The fields, with the effects that all of `members` have.
+/// The fields, with the effects and flags that all of `members` have.
 fn describe_shared(members: &[&Entry<'_>], fields: &[&FieldView]) -> Option<Description> {
     let descriptions = || members.iter().map(|entry| &entry.first.description);
     let mildest = descriptions().min_by_key(|description| description.risk.class)?;
     let mut risk = mildest.risk.clone();
-    risk.flags.clear();
+    risk.flags
+        .retain(|flag| descriptions().all(|description| description.risk.flags.contains(flag)));
     // The row then stands above those that only add the effects of some members.
     risk.class = descriptions().map(|description| description.risk.class).max()?;
     let mut effects = mildest.effects.clone();

@@ -79,7 +79,8 @@ fn one_image_tag_is_one_line_of_a_comment() {
     let dev = prod.clone();
     let mut canary = new_image("apps/Deployment/shop/canary", "1.41.0", "1.42.0");
     for side in ["before", "after"] {
-        canary[side]["metadata"]["labels"] = json!({"app.kubernetes.io/instance": "web"});
+        canary[side]["metadata"]["labels"] =
+            json!({"app.kubernetes.io/instance": "web", "heritage": "Helm"});
     }
     prod.push(canary);
     prod.push(update(

@@ -412,7 +412,7 @@ fn a_long_dashboard_is_folded_and_a_script_is_not() {
 #[test]
 fn a_release_is_the_heading_of_its_objects_and_its_tag_is_no_second_image() {
     let release = |tag: &str| json!({"spec": {"values": {"image": {"tag": tag}}}});
-    let workload = |instance: &str, field: &str, value: Value| json!({"metadata": {"labels": {"app.kubernetes.io/instance": instance}}, "spec": {field: value}});
+    let workload = |instance: &str, field: &str, value: Value| json!({"metadata": {"labels": {"app.kubernetes.io/instance": instance, "heritage": "Helm"}}, "spec": {field: value}});
     let reader =
         |tag: &str| workload("reader", "image", json!(format!("registry.example/reader:{tag}")));
     let other = |replicas: u32| workload("other", "replicas", json!(replicas));

@@ -77,9 +77,11 @@ impl Search<'_> {
     }
 
     fn builds(&self) -> Vec<Build> {
-        // Only a build shows what an edit of a list takes away.
-        let builds_lists =
-            self.changed.iter().any(|path| object::is_kustomization_name(split(path).1));
+        // Only a build shows what an edit of a list takes away, or that a list names a deleted file.
+        let builds_lists = self.changed.iter().any(|path| {
+            object::is_kustomization_name(split(path).1)
+                || (object::is_manifest_name(path) && !self.files.contains(path))
+        });
         let search = BuildSearch { builds_lists, includes_samples: false };
         let mut builds = search.find(self.files, &self.scope());
         builds.retain(|build| self.is_apart(build.path.as_str()));

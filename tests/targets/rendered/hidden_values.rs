@@ -1,0 +1,62 @@
+//! A review hides the values of secrets, and still tells what happens to them.
+
+use super::diff::{with_programs, without_project};
+use super::nothing_invented::{CHART, review};
+use crate::team::requests::team::config_map;
+
+#[test]
+fn a_secret_with_the_name_of_its_folder_hides_values_and_no_remark() {
+    let overlay = "secretGenerator: [{name: login, envs: [login.env]}]\n";
+    let team = without_project(&[
+        ("helpdesk/kustomization.yaml", overlay),
+        ("helpdesk/login.env", "A=x\n"),
+    ]);
+    team.write("helpdesk/login.env", "A=helpdesk\nB=CANARY-horse\n");
+    team.write(
+        "helpdesk/kustomization.yaml",
+        &format!("{overlay}# the helpdesk logs in\n# A: helpdesk\n# CANARY-horse\n"),
+    );
+    let text = review(&team, "true");
+    assert!(text.contains("the helpdesk logs in"), "{text}");
+    assert!(
+        ["=helpdesk", "A: helpdesk", "CANARY"].iter().all(|value| !text.contains(value)),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_secret_number_is_hidden_although_helm_prints_it_with_an_exponent() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\ndata: {a: {{ .Values.word | toString | b64enc }} }\n";
+    let team = without_project(&[
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "word: zebra\n"),
+        ("web/templates/a.yaml", secret),
+    ]);
+    let json =
+        team.ok(&with_programs("echo 'word: 91827364' >web/values.yaml; cs -q diff -o json"));
+    assert!(json.contains("+word:") && !json.contains("1827364"), "{json}");
+}
+
+#[test]
+fn a_secret_that_moves_is_not_called_new() {
+    let values = "a:\n  password: Zq81first\nb:\n  password: Zq72second\n";
+    let team = without_project(&[
+        ("web/Chart.yaml", CHART),
+        ("web/templates/a.yaml", &config_map("a")),
+        ("web/values.yaml", values),
+    ]);
+    let text = review(&team, "sed -i '2s/81first/72second/; 4s/72second/81first/' web/values.yaml");
+    assert!(text.contains("(hidden, moved here)") && !text.contains("(hidden, new)"), "{text}");
+    assert!(!text.contains("Zq"), "{text}");
+}
+
+#[test]
+fn a_value_that_begins_like_a_block_is_not_shown() {
+    let team = without_project(&[("app/a.yaml", &config_map("a"))]);
+    for mark in ['|', '>'] {
+        let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: b}\nstringData:\n";
+        team.write("app/b.yaml", &format!("{secret}  a: {mark}Zq81first\n"));
+        let (_, text) = team.run(&with_programs("cs -q diff -o markdown"));
+        assert!(text.contains("b.yaml") && !text.contains("Zq81"), "{text}");
+    }
+}

@@ -1,0 +1,79 @@
+//! Without a project, a review names a mistake and its place, and raises no other alarm for it.
+
+use super::diff::{CLAIM, with_programs, without_project};
+use super::nothing_invented::{CHART, WEB, application, review};
+use crate::team::requests::team::config_map;
+
+#[test]
+fn a_new_object_without_a_name_will_not_apply() {
+    let manifest = config_map("a");
+    let root = application("path: web");
+    let files = [
+        ("web/templates/a.yaml", manifest.as_str()),
+        ("web/Chart.yaml", CHART),
+        ("root/app.yaml", &root),
+    ];
+    for count in 1..=files.len() {
+        let team = without_project(&files[..count]);
+        let text = review(
+            &team,
+            r#"printf 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ""}\n' >web/templates/b.yaml"#,
+        );
+        assert!(text.starts_with("WILL NOT APPLY") && text.contains("is empty"), "{count}: {text}");
+    }
+}
+
+#[test]
+fn a_syntax_error_in_the_only_manifest_has_the_line_of_its_file() {
+    let two = format!("{}---\n{}", config_map("a"), config_map("b"));
+    for (setting, place) in [("namePrefix: x-", "app/two.yaml:10"), ("", "app/two.yaml: line 10")] {
+        let overlay = format!("resources: [two.yaml]\n{setting}\n");
+        let team = without_project(&[("app/kustomization.yaml", &overlay), ("app/two.yaml", &two)]);
+        let (code, text) = team.run(&with_programs("echo 'a: b: c' >>app/two.yaml; cs -q diff"));
+        assert!(code != 0 && text.contains(place), "{text}");
+    }
+}
+
+#[test]
+fn a_rendered_manifest_without_a_version_is_an_error_and_has_no_path() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("app/web.yaml", WEB),
+        ("app/space.yaml", "piVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n"),
+        ("root/app.yaml", &application("path: app")),
+    ]);
+    let text = review(&team, "sed -i 's/]/, space.yaml]/' app/kustomization.yaml");
+    assert!(text.starts_with("WILL NOT APPLY") && !text.contains("_cluster"), "{text}");
+}
+
+#[test]
+fn a_new_object_with_a_mistaken_kind_will_not_apply() {
+    let team = without_project(&[("app/a.yaml", &config_map("a"))]);
+    for mistake in ["s/ConfigMap/Configmap/", "s/kind:/Kind:/"] {
+        let text = review(&team, &format!("sed {mistake} app/a.yaml >app/b.yaml"));
+        assert!(text.starts_with("WILL NOT APPLY") && text.contains("app/b.yaml"), "{text}");
+    }
+}
+
+#[test]
+fn deleting_a_listed_file_breaks_the_build_and_loses_no_data() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "resources:\n- a.yaml\n- claim.yaml\n"),
+        ("app/a.yaml", &config_map("a")),
+        ("app/claim.yaml", CLAIM),
+    ]);
+    let text =
+        team.says(&with_programs("rm app/a.yaml; cs -q diff"), 1, "app/kustomization.yaml:2");
+    assert!(text.starts_with("BROKEN") && !text.contains("data_loss"), "{text}");
+}
+
+#[test]
+fn an_absolute_path_is_blamed_on_its_own_line() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/kustomization.yaml", "resources:\n- a.yaml\n"),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let edit = r"printf -- '- /app/b.yaml\nnamespace: shop\n' >>app/kustomization.yaml";
+    team.says(&with_programs(&format!("{edit}; cs -q diff")), 1, "app/kustomization.yaml:3");
+}
