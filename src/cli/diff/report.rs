@@ -224,7 +224,7 @@ impl Report<'_> {
         };
         let lists = [
             (
-                "Root modules that change, and were not run",
+                "Root modules that may change, and were not run",
                 list(modules),
                 "To review one, run in its directory: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`",
             ),

@@ -190,6 +190,11 @@ pub(super) fn discover_for_change(
         drop_moved_entry_points(&mut config, &mut before, &differences);
         add_removed_targets(&mut config, before, &orphans);
     }
+    // A module in the root has every file below it, which is no sign that it reads them.
+    retain_targets(&mut config, |target| {
+        target.as_module().is_none_or(|module| !module.path.is_project())
+            || concerns_modules(&changed, &files)
+    });
     drop_untouched_modules(&mut config, &changed);
     rules.use_targets(config.clone(), session)?;
     let failure = discovery
@@ -401,6 +406,19 @@ fn is_same_target(one: &Target, other: &Target) -> bool {
         target.as_directory().map(|folder| (folder.helm.values.clone(), folder.destination.clone()))
     };
     one.source_folder() == other.source_folder() && variant(one) == variant(other)
+}
+
+/// Whether a changed file is code of a module or in the root, or code has its name or that of a directory above it.
+fn concerns_modules(changed: &[String], files: &RepositoryFiles) -> bool {
+    let is_code = |path: &str| is_module_file(path) || path.ends_with(".hcl");
+    let names = BTreeSet::from_iter(changed.iter().flat_map(|path| path.split('/')));
+    let has_name = |code: String| code.split(['"', '/']).any(|word| names.contains(word));
+    changed.iter().any(|path| is_code(path) || !path.contains('/'))
+        || files
+            .paths()
+            .filter(|path| is_code(path))
+            .filter_map(|path| files.text(path))
+            .any(has_name)
 }
 
 /// Finding the inputs of modules means parsing all their code, which a change of manifests alone

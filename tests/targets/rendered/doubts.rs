@@ -171,3 +171,33 @@ fn a_chart_that_demands_an_api_of_the_cluster_is_not_broken() {
         "{text}"
     );
 }
+
+#[test]
+fn a_module_in_the_root_is_named_only_for_files_that_its_code_names() {
+    for (argument, is_named) in [("var.key", false), (r#""app/claim.yaml""#, true)] {
+        let code = format!(
+            "terraform {{\n backend \"local\" {{}}\n}}\nvariable \"key\" {{}}\n\
+             resource \"terraform_data\" \"a\" {{\n input = file({argument})\n}}\n"
+        );
+        let team = without_project(&[("main.tf", &code), ("app/claim.yaml", CLAIM)]);
+        let text = review(&team, "sed -i s/uploads/pictures/ app/claim.yaml");
+        assert_eq!(text.contains("Root modules"), is_named, "{text}");
+    }
+}
+
+#[test]
+fn an_application_that_is_left_behind_without_files_may_prune_nothing() {
+    let automated = |path: &str, prunes: bool| {
+        let policy = format!("spec: {{syncPolicy: {{automated: {{prune: {prunes}}}}}, ");
+        let manifest = application(&format!("path: {path}")).replace("spec: {", &policy);
+        manifest.replace("name: app", &format!("name: {path}"))
+    };
+    let team = without_project(&[
+        ("root/apps.yaml", &automated("apps", false)),
+        ("apps/db.yaml", &automated("db", true)),
+        ("apps/README.md", "Applications\n"),
+        ("db/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "rm -r apps/db.yaml db");
+    assert!(text.starts_with("DATA-LOSS (possible)") && text.contains("syncing"), "{text}");
+}

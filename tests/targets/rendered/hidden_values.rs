@@ -60,3 +60,10 @@ fn a_value_that_begins_like_a_block_is_not_shown() {
         assert!(text.contains("b.yaml") && !text.contains("Zq81"), "{text}");
     }
 }
+
+#[test]
+fn a_password_that_is_the_name_of_its_application_hides_no_address() {
+    let team = without_project(&[("forge/values.yaml", "password: forge\nurl: /forge/old\n")]);
+    let text = review(&team, "sed -i s/old/new/ forge/values.yaml");
+    assert!(text.contains("+url: /forge/new") && !text.contains("password: forge"), "{text}");
+}

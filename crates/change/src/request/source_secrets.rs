@@ -146,7 +146,10 @@ impl Secrecy {
         let mut ranges = text::find(source, Genre::Data, &self.not_secret);
         for secret in parsed.iter().filter(|secret| !secret.trim().is_empty()) {
             let starts = source.match_indices(secret.as_str()).map(|(start, _)| start);
-            ranges.extend(starts.map(|start| start..start + secret.len()));
+            let copies = starts.map(|start| start..start + secret.len());
+            // To hide the name of an application wherever it stands would give that password away.
+            let is_name = split(path).0.split('/').any(|directory| directory == secret);
+            ranges.extend(copies.filter(|copy| !(is_name && is_key_or_in_path(source, copy))));
         }
         if is_hcl_file(path) {
             ranges.retain(|range| !is_hcl_reference(source, range));
@@ -154,6 +157,11 @@ impl Secrecy {
         ranges.extend(self.declared.ranges_in(path, source));
         text::merge(source, ranges)
     }
+}
+
+fn is_key_or_in_path(source: &str, word: &Range<usize>) -> bool {
+    let rest = source.get(word.end..).unwrap_or_default();
+    rest.starts_with('/') || rest.lines().next() == Some(":")
 }
 
 /// Whether a range is in an argument that only refers to a value, such as `value = var.password`.

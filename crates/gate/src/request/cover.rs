@@ -56,7 +56,7 @@ pub struct Coverage {
     pub uncovered: Vec<UncoveredFile>,
     /// The state of every changed path, from the repository root.
     pub states: BTreeMap<String, PathState>,
-    /// Root modules that change and have no plan, as `environment/name`.
+    /// Root modules that may change and have no plan, as `environment/name`.
     pub unplanned: Vec<String>,
     /// Whether any target needs a plan.
     pub changes_target: bool,

@@ -133,6 +133,12 @@ impl<'r> BuildGap<'r> {
 
 /// A stored reason as people read it. Git may well have a missing object, in another namespace or target.
 pub fn explain_reason(reason: &str) -> String {
+    // Kustomize tells of each directory on its way, and of the cause last.
+    if let Some((start, way)) = reason.split_once("accumulating resources: ")
+        && let Some((_, cause)) = way.rsplit_once("recursed accumulation of path ")
+    {
+        return format!("{start}in {cause}");
+    }
     match reason.strip_suffix(" is not in Git").filter(|object| object.split(' ').count() == 2) {
         Some(object) => format!("this target has no {object} in the namespace where it is needed"),
         // One of the two may be in an application that does not build.

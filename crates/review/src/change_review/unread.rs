@@ -72,7 +72,7 @@ pub(super) fn lines(
         if let Some(gap) = BuildGap::of_target(&effect.target)
             && !gap.reasons_beyond(&[]).is_empty()
         {
-            lines.push(vec![Span::text("Not rendered: "), Span::prose(gap.reason)]);
+            lines.push(vec![Span::text("Not rendered: "), Span::prose(explain_reason(gap.reason))]);
         }
     }
     let notes = items.iter().filter(|item| is_application(item)).flat_map(|item| &item.notes);

@@ -486,3 +486,21 @@ fn a_retained_volume_keeps_its_data() {
     }
     table.end();
 }
+
+#[test]
+fn a_source_that_leaves_its_list_prunes_nothing() {
+    let mut table = Table::default();
+    let source = json!({"chart": "web", "helm": {"releaseName": "web"}});
+    let policy = json!({"automated": {"prune": true}});
+    let unlisted = |sources: Value| {
+        let spec = json!({"sources": sources, "syncPolicy": policy});
+        folder([custom("argoproj.io/v1alpha1", "Application", spec)]).update(
+            "argoproj.io/Application/shop/x",
+            "/spec",
+            json!({"source": source, "syncPolicy": policy}),
+        )
+    };
+    table.mentions(&unlisted(json!([source])), "R?", "keeps its only source");
+    table.mentions(&unlisted(json!([source, {"chart": "db"}])), "D~", "objects of a source");
+    table.end();
+}

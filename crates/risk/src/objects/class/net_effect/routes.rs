@@ -15,6 +15,9 @@ use crate::rules::quote;
 
 const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
 
+/// With this end, a path of ingress-nginx matches what a prefix does, and captures the rest for a rewrite.
+const CAPTURING_END: &str = "(/|$)(.*)";
+
 /// More combinations of parent, host and match than the API allows in one route.
 const MAX_ENTRANCES: usize = 20_000;
 
@@ -189,12 +192,17 @@ impl Routes {
             let known = || self.port_numbers.get(&(side, format!("{service}:{name}"))).cloned();
             let port = port.or_else(known).unwrap_or_else(|| name.to_owned());
             let other = members(backend, "").filter(|(key, _)| *key != "service");
-            let treatment = other.map(|(_, value)| value.to_string()).collect();
+            let mut treatment: String = other.map(|(_, value)| value.to_string()).collect();
+            let mut start = text(path, "/path");
+            if let Some(prefix) = start.strip_suffix(CAPTURING_END) {
+                start = prefix;
+                treatment.push_str(CAPTURING_END);
+            }
             let entrance = Entrance {
                 parent: ingress_class(ingress).to_owned(),
                 listener: String::new(),
                 host: host.to_owned(),
-                path: non_empty(text(path, "/path"), "/").to_owned(),
+                path: non_empty(start, "/").to_owned(),
                 is_prefix: text(path, "/pathType") != "Exact",
                 conditions: String::new(),
             };

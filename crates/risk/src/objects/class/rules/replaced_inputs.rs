@@ -19,7 +19,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 18] = [
+const EXCEPTIONS: [Exception; 19] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -38,6 +38,13 @@ const EXCEPTIONS: [Exception; 18] = [
         rule: "argo.project-roles-widened",
         applies: only_denies_more,
         says: "its members may do less",
+    },
+    Exception {
+        rule: "argo.source-removed",
+        applies: |before, after| {
+            sources(before).next().is_some() && sources(before).eq(sources(after))
+        },
+        says: "keeps its only source",
     },
     Exception {
         rule: "argo.values-file-removed",
@@ -123,11 +130,10 @@ pub(super) fn lower_matches(
     out: &mut Findings,
 ) {
     for matched in matches {
-        if matched.class <= DISRUPTIVE
-            && matched.flags.is_empty()
-            && is_in_kept_source(context, matched)
-        {
+        if matched.flags.is_empty() && is_in_kept_source(context, matched) {
+            matched.class = matched.class.min(DISRUPTIVE);
             matched.says = "".into();
+            out.leave_to_people();
         }
         if let Some(exception) = EXCEPTIONS.iter().find(|exception| exception.rule == matched.rule)
             && !context.case.rules.is_own(exception.rule)

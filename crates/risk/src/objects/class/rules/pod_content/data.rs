@@ -127,7 +127,7 @@ fn check_mounts(
             }
             (Some(moved), None) => {
                 format!(
-                    "claim {claim} moves from {path} to {}; what is written to the old path is lost at each restart",
+                    "claim {claim} moves from {path} to {}, so its pods may not find their data",
                     quote::name(moved.path)
                 )
             }
