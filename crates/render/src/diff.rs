@@ -246,6 +246,9 @@ impl Builds {
         // Only plans of directories record such findings.
         if folder.job.has_deployer {
             engine.check_releases(&old_sources, &new_sources, &mut diff.report)?;
+            if diff.failure.is_none() {
+                diff.report.lookup = engine.find_lookup(&new_sources)?;
+            }
         }
         // A side that lacks the folder is bound to all of it. Only the other side tells what is deployed.
         if diff.failure.is_none() && old_sources.exists() != new_sources.exists() {

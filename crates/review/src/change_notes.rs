@@ -10,6 +10,7 @@ use countersign_manifest::document::json::list;
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::hook;
+use countersign_plan::built::records::Record;
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::field_change::FieldView;
@@ -216,9 +217,11 @@ fn takeovers(change: &Change, detail: Detail) -> Vec<Line> {
 
 /// Notes on the unchanged objects that are deleted along with changed ones, or that use them.
 pub(super) fn dependents(gone: &[&ResourceId], users: &[&ResourceId], detail: Detail) -> Vec<Line> {
+    // Records are in no cluster.
+    let gone = Vec::from_iter(gone.iter().copied().filter(|id| Record::of(id).is_none()));
     let verb = if users.len() == 1 { "does" } else { "do" };
     let all = [
-        ("Also deletes ", gone, ".".to_owned()),
+        ("Also deletes ", gone.as_slice(), ".".to_owned()),
         ("Used by ", users, format!(", which {verb} not change.")),
     ];
     let line = |(start, ids, end): (&str, &[&ResourceId], String)| {

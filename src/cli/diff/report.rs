@@ -186,6 +186,9 @@ impl Report<'_> {
             return Some("A part was not examined.".to_owned());
         }
         match (self.diff.not_understood().len(), self.diff.modules.len()) {
+            (0, _) if !self.diff.assumptions.is_empty() => {
+                Some("Some inputs are assumed.".to_owned())
+            }
             (0, 0) => None,
             (0, 1) => Some("1 root module was not run.".to_owned()),
             (0, modules) => Some(format!("{modules} root modules were not run.")),

@@ -408,11 +408,13 @@ fn is_same_target(one: &Target, other: &Target) -> bool {
     one.source_folder() == other.source_folder() && variant(one) == variant(other)
 }
 
-/// Whether a changed file is code of a module or in the root, or code has its name or that of a directory above it.
+/// Whether a changed file is code of a module or in the root, or code may name it or a directory above it.
 fn concerns_modules(changed: &[String], files: &RepositoryFiles) -> bool {
     let is_code = |path: &str| is_module_file(path) || path.ends_with(".hcl");
     let names = BTreeSet::from_iter(changed.iter().flat_map(|path| path.split('/')));
-    let has_name = |code: String| code.split(['"', '/']).any(|word| names.contains(word));
+    let has_name = |code: String| {
+        code.contains("fileset(") || code.split(['"', '/']).any(|word| names.contains(word))
+    };
     changed.iter().any(|path| is_code(path) || !path.contains('/'))
         || files
             .paths()

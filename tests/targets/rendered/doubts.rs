@@ -174,7 +174,9 @@ fn a_chart_that_demands_an_api_of_the_cluster_is_not_broken() {
 
 #[test]
 fn a_module_in_the_root_is_named_only_for_files_that_its_code_names() {
-    for (argument, is_named) in [("var.key", false), (r#""app/claim.yaml""#, true)] {
+    for (argument, is_named) in
+        [("var.key", false), (r#"one(fileset(".", "*/*"))"#, true), (r#""app/claim.yaml""#, true)]
+    {
         let code = format!(
             "terraform {{\n backend \"local\" {{}}\n}}\nvariable \"key\" {{}}\n\
              resource \"terraform_data\" \"a\" {{\n input = file({argument})\n}}\n"
@@ -186,7 +188,7 @@ fn a_module_in_the_root_is_named_only_for_files_that_its_code_names() {
 }
 
 #[test]
-fn an_application_that_is_left_behind_without_files_may_prune_nothing() {
+fn an_application_that_is_left_behind_without_files_prunes_nothing() {
     let automated = |path: &str, prunes: bool| {
         let policy = format!("spec: {{syncPolicy: {{automated: {{prune: {prunes}}}}}, ");
         let manifest = application(&format!("path: {path}")).replace("spec: {", &policy);
@@ -199,5 +201,21 @@ fn an_application_that_is_left_behind_without_files_may_prune_nothing() {
         ("db/claim.yaml", CLAIM),
     ]);
     let text = review(&team, "rm -r apps/db.yaml db");
-    assert!(text.starts_with("DATA-LOSS (possible)") && text.contains("syncing"), "{text}");
+    assert!(!text.contains("DATA-LOSS") && text.contains("cannot sync"), "{text}");
+    team.write("db/other.yaml", &config_map("other"));
+    assert!(review(&team, "true").contains("DATA-LOSS"));
+}
+
+#[test]
+fn argo_cd_applies_the_last_of_two_definitions() {
+    let map = |size: &str| {
+        format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a}}\ndata: {{size: {size}}}\n")
+    };
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &map("tiny")),
+        ("app/b.yaml", &map("small")),
+    ]);
+    let text = review(&team, "sed -i s/small/large/ app/b.yaml");
+    assert!(text.contains("~ ConfigMap shop/a") && text.contains("small -> large"), "{text}");
 }

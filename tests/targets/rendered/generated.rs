@@ -28,6 +28,8 @@ enum Edit {
     Image(&'static str),
     Setting(&'static str),
     Comment(&'static str),
+    /// Deletes a claim, and creates another.
+    RenameClaim(&'static str),
     /// Of a manifest that nothing deploys.
     Sample,
 }
@@ -42,8 +44,9 @@ struct Repository {
 fn repositories() -> impl Strategy<Value = Repository> {
     let overlay = (subsequence(APPLICATIONS.to_vec(), 1..=3), prop::bool::weighted(0.3))
         .prop_map(|(applications, pins_images)| Overlay { applications, pins_images });
-    let of_applications =
-        APPLICATIONS.map(|name| [Edit::Image(name), Edit::Setting(name), Edit::Comment(name)]);
+    let of_applications = APPLICATIONS.map(|name| {
+        [Edit::Image(name), Edit::Setting(name), Edit::Comment(name), Edit::RenameClaim(name)]
+    });
     let edits = subsequence([of_applications.as_flattened(), &[Edit::Sample]].concat(), 1..=4);
     (any::<bool>(), prop::array::uniform3(overlay), edits)
         .prop_map(|(has_flux, overlays, edits)| Repository { has_flux, overlays, edits })
@@ -63,8 +66,12 @@ impl Repository {
             files.insert(format!("apps/{name}/workload.yaml"), workload);
             files.insert(format!("apps/{name}/settings.yaml"), settings);
             files.insert(
+                format!("apps/{name}/claim.yaml"),
+                CLAIM.replace("uploads", &format!("{name}-uploads")),
+            );
+            files.insert(
                 format!("apps/{name}/kustomization.yaml"),
-                "resources: [workload.yaml, settings.yaml]\n".to_owned(),
+                "resources: [workload.yaml, settings.yaml, claim.yaml]\n".to_owned(),
             );
         }
         for (environment, overlay) in ENVIRONMENTS.iter().zip(&self.overlays) {
@@ -107,6 +114,9 @@ impl Edit {
                 "resources",
                 format!("# {word}\nresources"),
             ),
+            Self::RenameClaim(name) => {
+                (format!("apps/{name}/claim.yaml"), "uploads", word.to_owned())
+            }
             Self::Sample => ("samples/claim.yaml".to_owned(), "uploads", word.to_owned()),
         };
         team.write(&path, &team.read(&path).replace(old, &new));
@@ -149,7 +159,7 @@ fn reported(team: &Team) -> BTreeSet<(String, String)> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 6, max_shrink_iters: 0, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 8, max_shrink_iters: 0, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn a_review_is_true_and_complete(repository in repositories()) {
@@ -161,7 +171,8 @@ proptest! {
             edit.apply(&team, word);
         }
         let after = build(&team);
-        let changed: BTreeSet<_> = after.keys().filter(|key| before[*key] != after[*key]).cloned().collect();
+        let keys = before.keys().chain(after.keys());
+        let changed: BTreeSet<_> = keys.filter(|key| before.get(*key) != after.get(*key)).cloned().collect();
         let edited = team.ok("git diff --name-only");
         let review = team.ok(&with_programs("cs -q diff"));
 
@@ -178,8 +189,10 @@ proptest! {
         for name in APPLICATIONS.iter().chain(&[BROKEN]) {
             prop_assert_eq!(review.contains(name), edited.contains(name), "{}\n{}", name, review);
         }
-        // The first line has all environments, production first.
+        // The first line has the worst effect, and all environments.
         let first = review.lines().next().unwrap();
+        let loses_claim = before.keys().any(|key| !after.contains_key(key));
+        prop_assert_eq!(first.starts_with("DATA-LOSS"), loses_claim, "{}", review);
         let environments: BTreeSet<&str> = changed.iter().map(|(environment, _)| environment.as_str()).collect();
         let named = Vec::from_iter(ENVIRONMENTS.into_iter().filter(|name| first.contains(name)));
         let counts_others = first.contains("prod and 2 other environments") && environments.len() == 3;

@@ -285,3 +285,32 @@ fn the_mask_of_a_secret_is_not_validated() {
     let text = team.ok(&with_programs("cs -q diff"));
     assert!(text.contains("Secret shop/a") && !text.contains("base64"), "{text}");
 }
+
+#[test]
+fn references_are_checked_beside_a_missing_base() {
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\n\
+        spec: {containers: [{name: web, image: 'web:1', envFrom: [{configMapRef: {name: shared}}]}]}\n";
+    let overlay =
+        "namespace: shop\nresources: [pod.yaml, map.yaml, 'https://git.example/a/base.yaml']\n";
+    for (file, finding) in [("map", "OUTAGE"), ("pod", "missing_reference")] {
+        let team = without_project(&[
+            ("app/kustomization.yaml", overlay),
+            ("app/pod.yaml", pod),
+            ("app/map.yaml", &config_map("shared")),
+        ]);
+        let edit = format!("sed -i s/shared/shard/ app/{file}.yaml; cs -q diff");
+        team.says(&with_programs(&edit), 0, finding);
+    }
+}
+
+#[test]
+fn a_value_that_is_looked_up_is_not_compared() {
+    let lookup = r#"lookup "v1" "ConfigMap" "shop" "web" | dig "data" "size" .Values"#;
+    let team = without_project(&[
+        ("chart/Chart.yaml", CHART),
+        ("chart/values.yaml", "web: {size: small}\n"),
+        ("chart/templates/a.yaml", &SIZE.replace(".Values", lookup)),
+    ]);
+    let edit = "sed -i s/small/large/ chart/values.yaml; cs -q diff";
+    team.says(&with_programs(edit), 0, "Not compared: the values that `lookup`");
+}

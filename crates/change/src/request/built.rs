@@ -132,6 +132,8 @@ impl ChangeSet {
         let mut read: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
         read.retain(|difference| diff.reads(&difference.path));
         let failure = diff.failure.clone();
+        let is_partial = failure.as_ref().is_some_and(|failure| !failure.after_builds);
+        let available_part = is_partial.then(|| diff.after.files.clone());
         let mut built = BuiltChange::new(diff, &read, &folder);
         if let Some(BuildFailure { reason, before_builds, after_builds }) = failure {
             if !before_builds && !after_builds {
@@ -157,6 +159,7 @@ impl ChangeSet {
             if config.edition >= Edition::Second {
                 text.drop_sources_of_built_objects();
             }
+            text.add_neighbors(available_part.unwrap_or_default(), settings.namespace);
             self.texts.push(text);
         }
         self.built.insert(name, built);

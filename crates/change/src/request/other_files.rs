@@ -105,6 +105,7 @@ impl ChangeSet {
             files: Vec::new(),
             sources,
             changes,
+            neighbors: BTreeMap::new(),
         };
         (!text.sources.is_empty()).then_some(text)
     }

@@ -49,6 +49,8 @@ pub struct TextChange {
     pub origin: Origin,
     /// Each file and each known object, before and after.
     pub(super) changes: BTreeMap<ResourceId, (ResourceRef, Value, Value)>,
+    /// The objects of the part that builds, which may refer to the changed ones.
+    pub(super) neighbors: BTreeMap<ResourceId, Value>,
 }
 
 impl TextChange {
@@ -90,6 +92,7 @@ impl TextChange {
             sources,
             origin: Origin::default(),
             changes,
+            neighbors: BTreeMap::new(),
         })
     }
 
@@ -107,11 +110,7 @@ impl TextChange {
         files: &[FileChange],
         namespace: Option<&Label>,
     ) -> Result<(), String> {
-        let place = |named: &ResourceRef| {
-            object::with_default_namespace(named, namespace)
-                .unwrap_or_else(|| object::without_ignored_namespace(named))
-        };
-        for one in edited_objects(files, &place)? {
+        for one in edited_objects(files, &|named| place(named, namespace))? {
             if one.resource.group() != edited_file::GROUP {
                 self.changes.entry(one.resource.id()).or_insert((
                     one.resource,
@@ -121,6 +120,21 @@ impl TextChange {
             }
         }
         Ok(())
+    }
+
+    /// Lets the rules see the unchanged objects in these built files.
+    pub(super) fn add_neighbors(
+        &mut self,
+        files: BTreeMap<String, String>,
+        namespace: Option<&Label>,
+    ) {
+        for (path, text) in files {
+            let file = [FileChange { path, before: None, after: Some(text) }];
+            let objects = edited_objects(&file, &|named| place(named, namespace));
+            let objects = objects.unwrap_or_default().into_iter();
+            self.neighbors.extend(objects.map(|object| (object.resource.id(), object.after)));
+        }
+        self.neighbors.retain(|id, _| !self.changes.contains_key(id));
     }
 
     /// Adds the objects that can be read in the source text itself, so that policies see them too.
@@ -244,10 +258,15 @@ impl TextChange {
             target: TargetIdentity::Source { scope: self.scope, reason: self.reason.clone() },
             content: Content::Files(FileTexts::Edited(self.files.clone())),
             masking: String::new(),
-            other_objects: RelatedObjects::default(),
+            other_objects: RelatedObjects { objects: self.neighbors.clone(), ..Default::default() },
             related: None,
         }
     }
+}
+
+fn place(named: &ResourceRef, namespace: Option<&Label>) -> ResourceRef {
+    object::with_default_namespace(named, namespace)
+        .unwrap_or_else(|| object::without_ignored_namespace(named))
 }
 
 /// The old and the new content of each path. That of a submodule is the id of its commit.

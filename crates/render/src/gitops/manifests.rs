@@ -360,7 +360,12 @@ impl Engine {
         });
         let mut layout = Layout::new();
         for (node, placed) in all {
-            for file in placed?.unwrap_or_default().into_iter().chain(node.records()) {
+            let mut files = placed?.unwrap_or_default();
+            // Argo CD applies the last definition of an object. Source: `DeduplicateTargetObjects`.
+            if self.setup.reads_more && node.application.kind == Kind::Application {
+                files.reverse();
+            }
+            for file in files.into_iter().chain(node.records()) {
                 add(&mut layout, file, node);
             }
         }

@@ -15,6 +15,7 @@ use super::failure::Built;
 use super::flux;
 use super::last_sync::Dropped;
 use super::prune::{when_dropped, when_removed};
+use super::tree::locate;
 use super::value::Fields;
 
 /// The two sides of a change.
@@ -27,6 +28,8 @@ pub(super) struct Transition<'d> {
     last_syncs: BTreeMap<*const Node, Dropped>,
     /// Whether the change removes the folder that the controller's root points at.
     pub(super) is_root_missing: bool,
+    /// As in the set-up of the engine. Without it, builds must equal those of earlier releases.
+    reads_more: bool,
 }
 
 /// What an owner does with an object that it loses.
@@ -68,8 +71,14 @@ impl<'d> Transition<'d> {
             by_id.insert(ENTRY_POINT.to_owned(), vec![root]);
         }
         let is_root_missing = engine.loses_root(before, after);
-        let mut transition =
-            Self { before, after, by_id, last_syncs: BTreeMap::new(), is_root_missing };
+        let mut transition = Self {
+            before,
+            after,
+            by_id,
+            last_syncs: BTreeMap::new(),
+            is_root_missing,
+            reads_more: engine.setup.reads_more,
+        };
         transition.last_syncs = transition.find_last_syncs(engine)?;
         Ok(transition)
     }
@@ -134,7 +143,10 @@ impl<'d> Transition<'d> {
             Fate::LeftBehind(_) => {
                 let setting = when_dropped(object, application, self.before.entry.controller);
                 let unchanged = self.has_same_inputs(owner).then_some("it is left behind itself");
-                (setting.or(unchanged), Fate::Deleted)
+                let stuck = self
+                    .loses_directory(owner)
+                    .then_some("it is left behind, and cannot sync without its directory");
+                (setting.or(unchanged).or(stuck), Fate::Deleted)
             }
             fate @ (Fate::Deleted | Fate::AtRisk(_)) => (when_removed(object, application), fate),
         };
@@ -145,6 +157,17 @@ impl<'d> Transition<'d> {
             }
             Some(setting) => left_behind(owner, setting),
         }
+    }
+
+    /// Argo CD reports an error for a `path` that does not exist, and prunes nothing.
+    fn loses_directory(&self, owner: &Node) -> bool {
+        let spec = owner.application.spec();
+        let Ok(path) = locate("", spec.text("source/path")) else { return false };
+        self.reads_more
+            && !path.is_empty()
+            && !spec.has("sources")
+            && self.before.tree.contains(&path)
+            && !self.after.tree.contains(&path)
     }
 
     fn is_pruned_by_last_sync(&self, object: &Value, removed: &Node) -> bool {

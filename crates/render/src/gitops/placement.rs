@@ -15,15 +15,18 @@ use crate::HiddenSecret;
 
 /// Custom kinds that have no namespace, though their names do not say so. Their definitions mostly come
 /// with a chart that is not rendered.
-const CLUSTER_KINDS: [&str; 9] = [
+const CLUSTER_KINDS: [&str; 12] = [
     "CiliumClusterwideNetworkPolicy.cilium.io",
     "CiliumEgressGatewayPolicy.cilium.io",
     "CiliumL2AnnouncementPolicy.cilium.io",
     "CiliumLoadBalancerIPPool.cilium.io",
+    "CompositeResourceDefinition.apiextensions.crossplane.io",
+    "Composition.apiextensions.crossplane.io",
     "ConstraintTemplate.templates.gatekeeper.sh",
     "GlobalNetworkPolicy.projectcalico.org",
     "NodeClaim.karpenter.sh",
     "NodePool.karpenter.sh",
+    "Provider.pkg.crossplane.io",
     "TracingPolicy.cilium.io",
 ];
 

@@ -7,7 +7,6 @@ use countersign_manifest::document::effect::Class;
 use super::ChangeContext;
 use super::plan_changes::PlanChanges;
 use super::unread::mended_gaps;
-use crate::built;
 use crate::span::Span;
 use crate::verb::Verb;
 
@@ -31,9 +30,6 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
         let mut edits = plan.page.plan.proposal.sources.iter();
         let is_only_repair =
             !gaps.is_empty() && edits.all(|edit| gaps.iter().any(|gap| gap.reads(&edit.path)));
-        let leaves_application = plan.objects.iter().any(|object| {
-            object.description.verb == Verb::Leave && built::is_application(&object.id)
-        });
         for object in
             plan.objects.iter_mut().filter(|object| object.description.verb == Verb::Delete)
         {
@@ -47,10 +43,6 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
                 );
             } else if unbuilt.contains(environment) {
                 object.make_conditional("unless it moves to the part that was not rendered");
-            } else if leaves_application {
-                object.make_conditional(
-                    "unless its application is left behind without files, and so stops syncing",
-                );
             } else if !gaps.is_empty() && object.description.risk.class >= Class::Outage {
                 let doubt =
                     "it may not exist, if it is of an application that did not build before";

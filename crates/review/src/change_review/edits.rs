@@ -245,7 +245,7 @@ fn diff_without_digests(
 pub(super) fn unexplained<'e>(
     edits: impl Iterator<Item = &'e Edit>,
     entries: &[Entry<'_>],
-    detail: Detail,
+    context: ChangeContext<'_>,
 ) -> ShownEdits {
     let files = group_by(edits.map(|edit| (&edit.path, edit)));
     if files.is_empty() {
@@ -265,7 +265,10 @@ pub(super) fn unexplained<'e>(
         let mut shown = Vec::new();
         for (hunk, as_shown) in hunks.iter().zip(split_hunks(&edit.diff.lines)) {
             let is_explained = match reading {
-                Reading::Cause if edit.adds_settings() => values.take_fields(hunk),
+                // Not in a comment or a log: the file may have a secret that no rule finds.
+                Reading::Cause if context.masker.is_none() && edit.adds_settings() => {
+                    values.take_fields(hunk)
+                }
                 // Of several hunks or settings, one may set a value that nothing reads.
                 Reading::Cause => {
                     let is_reflected = hunks.len() == 1 || !values.leave_out(hunk);
@@ -299,7 +302,7 @@ pub(super) fn unexplained<'e>(
             });
         }
     }
-    ShownEdits { edits: open, comments: comment_notes(comments, detail) }
+    ShownEdits { edits: open, comments: comment_notes(comments, context.detail) }
 }
 
 fn split_hunks(lines: &[DiffLine]) -> Vec<&[DiffLine]> {

@@ -147,7 +147,7 @@ impl<'c> ChangeReview<'c> {
         let entries = rows::merge_places(&plans, &places);
         let rows = releases::nest(rows::rows(&entries, &places, context.detail));
         let ShownEdits { mut edits, comments } =
-            edits::unexplained(plans.iter().flat_map(|plan| &plan.edits), &entries, context.detail);
+            edits::unexplained(plans.iter().flat_map(|plan| &plan.edits), &entries, context);
         edits.extend(edits::unplanned(context.unplanned_edits, context));
         let mut sources = distinct_sources(&plans);
         sources.extend(file_diffs::arrange(&edits, context.detail));
@@ -287,7 +287,8 @@ fn origin(shown: &[Edit], context: ChangeContext<'_>) -> Option<Line> {
 /// Git hosts and editors put typographic marks into the subjects of commits. As lookalikes of ASCII,
 /// they would be escaped.
 fn subject(context: ChangeContext<'_>) -> Span {
-    let text = context.subject.replace('…', "...").replace(['‘', '’'], "'");
+    let words = Vec::from_iter(context.subject.split(' ').filter(|word| !word.is_empty()));
+    let text = words.join(" ").replace('…', "...").replace(['‘', '’'], "'");
     Span::explanation(&text.replace(['“', '”'], "\"").replace('–', "-"))
 }
 

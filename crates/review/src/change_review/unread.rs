@@ -282,7 +282,7 @@ fn reason_of(effect: &Effect, item: &ChangeItem, context: ChangeContext<'_>) -> 
         && context.detail == Detail::Folded
     {
         return Some(vec![Span::text(
-            ": objects have several definitions, and the rows show only the first (--full names them)",
+            ": objects have several definitions, and the rows show one of each (--full names them)",
         )]);
     }
     let qualifier = if change.after.is_null() {

@@ -250,6 +250,11 @@ fn a_deployment_without_replicas_restarts_the_pods_of_its_rollout() {
         idle.update(WEB, &format!("{POD}/containers/0/image"), json!("web:2"))
     };
     let with_rollout = folder([custom("argoproj.io/v1alpha1", "Rollout", reference)]);
+    table.mentions(
+        &with_rollout.clone().update(WEB, "/spec/replicas", json!(0)),
+        "O~",
+        "its Rollout",
+    );
     table.says(&new_image(with_rollout), "R!", "restarts its pods");
     table.says(&new_image(folder([])), "M!", "has no replicas");
     assert!(new_image(Trial::shop()).run().of(WEB).may_restart_unread_pods());

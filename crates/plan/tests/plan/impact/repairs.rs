@@ -504,3 +504,23 @@ fn a_source_that_leaves_its_list_prunes_nothing() {
     table.mentions(&unlisted(json!([source, {"chart": "db"}])), "D~", "objects of a source");
     table.end();
 }
+
+#[test]
+fn a_pattern_serves_its_prefix_only_where_it_is_read_as_one() {
+    let ingress = "networking.k8s.io/Ingress/shop/x";
+    let rules = |path: &str| {
+        let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
+        let paths =
+            json!([{"path": path, "pathType": "ImplementationSpecific", "backend": backend}]);
+        json!([{"host": "api.example", "http": {"paths": paths}}])
+    };
+    let plain =
+        folder([custom("networking.k8s.io/v1", "Ingress", json!({"rules": rules("/api")}))]);
+    let rewrite = json!({"nginx.ingress.kubernetes.io/rewrite-target": "/$2"});
+    let rewriting = plain.clone().live(ingress, "/metadata/annotations", rewrite);
+    for (trial, is_lost) in [(plain, true), (rewriting, false)] {
+        let outcome = trial.update(ingress, "/spec/rules", rules("/api(/|$)(.*)")).run();
+        let mut reasons = outcome.of(ingress).reasons.iter();
+        assert_eq!(reasons.any(|reason| reason.says.contains("no longer serves")), is_lost);
+    }
+}

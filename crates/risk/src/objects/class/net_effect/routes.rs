@@ -194,7 +194,10 @@ impl Routes {
             let other = members(backend, "").filter(|(key, _)| *key != "service");
             let mut treatment: String = other.map(|(_, value)| value.to_string()).collect();
             let mut start = text(path, "/path");
-            if let Some(prefix) = start.strip_suffix(CAPTURING_END) {
+            if let Some(prefix) = start.strip_suffix(CAPTURING_END)
+                && text(path, "/pathType") == "ImplementationSpecific"
+                && !annotation(ingress, "nginx.ingress.kubernetes.io/rewrite-target").is_empty()
+            {
                 start = prefix;
                 treatment.push_str(CAPTURING_END);
             }

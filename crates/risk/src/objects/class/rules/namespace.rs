@@ -1,6 +1,8 @@
 //! Rules for Namespaces: what is deleted with them, and which pods they admit.
 
 use countersign_manifest::document::effect::Flag;
+use countersign_manifest::document::json::walk;
+use serde_json::Value;
 
 use crate::objects::class::aliases::{CERTAIN, DATA_LOSS, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
@@ -105,9 +107,21 @@ fn check_selecting_policies(context: &RuleContext<'_>, out: &mut Findings) {
         if edge.before && !edge.after {
             let says = format!("{policy} no longer lets its pods through");
             out.add(OUTAGE, POSSIBLE, "namespace.policy-lost", says);
+        } else if context
+            .change_for(&edge.to)
+            .is_some_and(|policy| policy.before.is_null() && ignores_labels(policy.after))
+        {
+            // The policy alone is the cause, and has its own findings.
+            out.leave_to_people();
         } else {
             let says = format!("{policy} now lets its pods through");
             out.flag(Flag::Exposure, "namespace.policy-gained", says);
         }
     }
+}
+
+/// Whether a NetworkPolicy treats all namespaces alike.
+fn ignores_labels(policy: &Value) -> bool {
+    let mut selectors = walk(policy).filter_map(|part| part.get("namespaceSelector")?.as_object());
+    selectors.all(|selector| selector.is_empty())
 }

@@ -7,6 +7,7 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
+use super::workload::has_rollout;
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext, ServiceMatch};
@@ -257,7 +258,8 @@ fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
                 }
                 _ => ("service.lost-edge", format!("Service {service} no longer selects its pods")),
             };
-            out.add(if left { DISRUPTIVE } else { OUTAGE }, CERTAIN, rule, says);
+            let certainty = if resized && has_rollout(context) { POSSIBLE } else { CERTAIN };
+            out.add(if left { DISRUPTIVE } else { OUTAGE }, certainty, rule, says);
         }
     }
     check_policies(context, relabelled, out);

@@ -202,7 +202,7 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
         );
     }
     if n == 0 {
-        if context.incoming(edge_types::USES).any(|edge| edge.from.kind == "Rollout") {
+        if has_rollout(context) {
             return out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
         }
         // To list the Rollouts of a cluster, planning would need another permission.
@@ -314,7 +314,14 @@ pub(super) fn check_replicas(context: &RuleContext<'_>, out: &mut Findings) {
         None => Certainty::Unknown,
     };
     let rule = "workload.replicas";
-    if after <= 0 && before > 0 {
+    if after <= 0 && before > 0 && has_rollout(context) {
+        out.add(
+            OUTAGE,
+            POSSIBLE,
+            rule,
+            "its own pods stop, which is safe if those of its Rollout are ready",
+        );
+    } else if after <= 0 && before > 0 {
         out.add(OUTAGE, CERTAIN, rule, "all its pods stop");
     } else if has_unknown_replicas(context.before()) || has_unknown_replicas(context.after()) {
         let class = if after < before { DISRUPTIVE } else { MUTATING };
@@ -343,4 +350,9 @@ pub(super) fn images(template: &Value) -> BTreeSet<&str> {
     crate::objects::object_fields::containers(template)
         .map(|container| text(container, "/image"))
         .collect()
+}
+
+/// Whether a Rollout runs pods of this template, by its `workloadRef`.
+pub(super) fn has_rollout(context: &RuleContext<'_>) -> bool {
+    context.incoming(edge_types::USES).any(|edge| edge.from.kind == "Rollout")
 }
