@@ -22,6 +22,8 @@ const JSON_LOG: &str = "the log of `terraform plan -json`";
 const HOW_TO_SHOW: &str =
     "`terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`";
 
+const PLAN_START: &str = r#"{"format_version""#;
+
 /// The members by which the JSON documents of those programs are told apart.
 #[derive(Deserialize)]
 struct Header {
@@ -79,7 +81,8 @@ pub fn find_module_plans(
         let decoded = countersign_manifest::text::decode(&bytes).ok();
         let text = decoded.as_ref().map(|text| text.content()).unwrap_or_default();
         // A plan that failed or was cut off must not go missing among the others.
-        let may_be_plan = text.contains("\"format_version\"") || text.trim().is_empty();
+        let may_be_plan =
+            text.contains("\"format_version\"") || PLAN_START.starts_with(text.trim());
         let format = module_plan_format(text.as_bytes());
         if format.map_or(may_be_plan && !is_named, |format| format == JSON_PLAN) {
             plans.push(path);
@@ -158,8 +161,7 @@ fn plans_among_log_lines(text: &str, name: &str) -> Result<Vec<Value>, WorkflowE
         if line.starts_with("::") {
             continue;
         }
-        let Some(json) = line.find("{\"format_version\"").and_then(|start| line.get(start..))
-        else {
+        let Some(json) = line.find(PLAN_START).and_then(|start| line.get(start..)) else {
             continue;
         };
         if module_plan_format(json.as_bytes()) != Some(JSON_PLAN) {
@@ -168,6 +170,14 @@ fn plans_among_log_lines(text: &str, name: &str) -> Result<Vec<Value>, WorkflowE
         plans.push(serde_json::from_str(json).map_err(|problem| error(&problem.to_string()))?);
     }
     Ok(plans)
+}
+
+/// Whether a line is what remains of a plan that has lost its beginning or its end.
+fn is_fragment(line: &str) -> bool {
+    let last_word = line.split_whitespace().last().unwrap_or_default();
+    let is_start = (last_word.len() > 1 || line == "{") && PLAN_START.starts_with(last_word);
+    let is_end = last_word.contains("\":") && line.matches('}').count() > line.matches('{').count();
+    is_start || is_end
 }
 
 fn parse(bytes: &[u8], name: &str) -> Result<Vec<Value>, WorkflowError> {
@@ -193,9 +203,10 @@ fn parse(bytes: &[u8], name: &str) -> Result<Vec<Value>, WorkflowError> {
         Err(problem) => Some(problem.to_string()),
     };
     let plans = plans_among_log_lines(text.unwrap_or_default(), name)?;
-    // A plan over several lines would be lost among the log lines.
+    // A plan over several lines, or a part of one, would be lost among the log lines.
     let expected = text.unwrap_or_default().lines().filter(|line| !line.starts_with("::"));
-    let expected = expected.filter(|line| line.contains("\"format_version\"")).count();
+    let expected =
+        expected.filter(|line| line.contains("\"format_version\"") || is_fragment(line)).count();
     if !plans.is_empty() && plans.len() == expected {
         return Ok(plans);
     }
@@ -268,4 +279,20 @@ fn make_plan(
     _: &mut Diff,
 ) -> Result<Unjudged, WorkflowError> {
     Err(WorkflowError::missing_feature("opentofu"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_part_of_a_plan_is_not_skipped_as_a_log_line() {
+        let plan = r#"{"format_version":"1.2","resource_changes":[],"errored":false}"#;
+        let after_a_plan = |line: &str| parse(format!("{plan}\n{line}").as_bytes(), "input");
+        assert_eq!(after_a_plan("12:00 INFO done").unwrap().len(), 1);
+        for length in 1..plan.len() {
+            assert!(after_a_plan(plan.split_at(length).0).is_err(), "{length}");
+        }
+        assert!(after_a_plan(plan.split_at(20).1).is_err());
+    }
 }
