@@ -69,7 +69,14 @@ fn application_of(record: &ResourceId) -> Span {
     match record.name.as_str() {
         "the.entry.point" => Span::text("the entry point"),
         "chart" => Span::text("the chart"),
-        name => records::application_of(record).map_or_else(|| Span::name(name), Span::Object),
+        name => records::application_of(record).map_or_else(
+            || Span::name(name),
+            |id| {
+                // The name of the record goes on with the cluster.
+                let name = id.name.rsplit_once(".in.").map_or(id.name.as_str(), |(name, _)| name);
+                Span::Object(id_of(&id.kind, &id.namespace, name))
+            },
+        ),
     }
 }
 

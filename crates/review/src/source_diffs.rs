@@ -116,7 +116,9 @@ pub(super) fn of_edit(edit: &SourceEdit, detail: Detail, masker: Option<&PageMas
     shown.lines.extend(kind_note(edit).map(note));
     match edit.diff() {
         SourceContent::Digests { before, after } => {
-            shown.lines.push(note("Binary, large, encrypted or secret: read it in Git."));
+            shown.lines.push(note(
+                "It is binary, large or encrypted, or may hold a secret: read it in Git.",
+            ));
             let digest = |side: &str, digest: &Option<Digest>| {
                 digest.map(|digest| note(format!("{side} sha256 {digest}")))
             };

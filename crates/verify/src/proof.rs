@@ -84,7 +84,7 @@ pub enum Cause {
     #[error("{0} rejected the pull request")]
     Rejected(Label),
     /// A document has a diff of it, which may be another, and too few approvals.
-    #[error("plans/{document} edits it too, and does not pass in {environment}: {shortfall}")]
+    #[error("plans/{document} has this or another edit, and fails in {environment}: {shortfall}")]
     NotApproved {
         /// The name of the document.
         document: String,

@@ -187,6 +187,13 @@ pub(super) fn discover_for_change(
             });
         }
         retain_targets(&mut before, |target| !is_split_up(target, &files));
+        // A file that only needed another name to be deployed was turned off before, and no entry point.
+        let mut turned_on = renamed_in_place(&differences);
+        turned_on.retain(|path| discovery.reaches(path, &files) && !unbuilt.contains_key(*path));
+        retain_targets(&mut before, |target| {
+            entry_point(target)
+                .is_none_or(|root| turned_on.iter().all(|path| split(path).0 != root.as_str()))
+        });
         drop_moved_entry_points(&mut config, &mut before, &differences);
         add_removed_targets(&mut config, before, &orphans);
     }
@@ -379,6 +386,20 @@ fn drop_moved_entry_points(after: &mut Config, before: &mut Config, differences:
             target.as_directory().is_none_or(|directory| !is_moved(&directory.path))
         });
     }
+}
+
+/// The new paths of the files that keep their content and their directory.
+fn renamed_in_place(differences: &[Difference]) -> Vec<&str> {
+    let deleted = differences.iter().filter(|file| file.after.is_none());
+    let deleted = BTreeSet::from_iter(
+        deleted.filter_map(|file| Some((split(&file.path).0, file.before.as_ref()?.id.as_ref()?))),
+    );
+    let added = differences.iter().filter(|file| file.before.is_none());
+    let renamed = added.filter_map(|file| {
+        let content = file.after.as_ref()?.id.as_ref()?;
+        deleted.contains(&(split(&file.path).0, content)).then_some(file.path.as_str())
+    });
+    renamed.collect()
 }
 
 /// Adds the targets from before the change that had one of the `orphans`, and are gone.

@@ -219,3 +219,46 @@ fn argo_cd_applies_the_last_of_two_definitions() {
     let text = review(&team, "sed -i s/small/large/ app/b.yaml");
     assert!(text.contains("~ ConfigMap shop/a") && text.contains("small -> large"), "{text}");
 }
+
+#[test]
+fn an_application_that_is_turned_on_deletes_nothing() {
+    let root = application("path: apps, directory: {recurse: true, include: '*.on.yaml'}");
+    let team = without_project(&[
+        ("root/root.yaml", &root.replace("name: app", "name: root")),
+        ("apps/db/db.off.yaml", &application("path: apps/db/files")),
+        ("apps/db/files/a.yaml", &config_map("a")),
+        ("apps/db/files/claim.yaml", CLAIM),
+    ]);
+    let text =
+        review(&team, "mv apps/db/db.off.yaml apps/db/db.on.yaml; rm apps/db/files/claim.yaml");
+    assert!(text.starts_with("Creates") && !text.contains("to destroy"), "{text}");
+}
+
+#[test]
+fn a_path_in_another_repository_is_no_namespace() {
+    let remote = application("path: shop")
+        .replace("name: app", "name: remote")
+        .replace("example/shop", "example/first")
+        .replace("spec: {", "spec: {syncPolicy: {automated: {prune: true}}, ");
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("root/remote.yaml", &remote),
+        ("app/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "sed -i s/first/second/ root/remote.yaml");
+    assert!(text.starts_with("OUTAGE") && !text.contains("uploads"), "{text}");
+}
+
+#[test]
+fn a_set_for_another_repository_is_not_blamed() {
+    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: tenants, namespace: argocd}\n\
+        spec: {generators: [{git: {repoURL: 'https://git.example/other', directories: [{path: 'apps/*'}]}}], \
+        template: {metadata: {name: '{{path.basename}}'}, spec: {source: {repoURL: 'https://git.example/other', path: '{{path}}'}}}}\n";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: apps/db")),
+        ("root/set.yaml", set),
+        ("apps/db/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "sed -i s/uploads/pictures/ apps/db/claim.yaml");
+    assert!(text.starts_with("DATA-LOSS") && !text.contains("tenants"), "{text}");
+}

@@ -314,3 +314,14 @@ fn a_value_that_is_looked_up_is_not_compared() {
     let edit = "sed -i s/small/large/ chart/values.yaml; cs -q diff";
     team.says(&with_programs(edit), 0, "Not compared: the values that `lookup`");
 }
+
+#[test]
+fn flux_refuses_an_encrypted_secret_without_decryption() {
+    let decrypting = FLUX.replace("spec: {", "spec: {decryption: {provider: sops}, ");
+    for (root, is_refused) in [(FLUX, true), (&decrypting, false)] {
+        let team = without_project(&[("cluster/app.yaml", root), ("app/a.yaml", &config_map("a"))]);
+        team.write("app/login.yaml", &encrypted("login", "shop", &["password"]));
+        let text = team.ok(&with_programs("cs -q diff"));
+        assert_eq!(text.starts_with("WILL NOT APPLY"), is_refused, "{text}");
+    }
+}

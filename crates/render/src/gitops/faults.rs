@@ -50,6 +50,41 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
     report
 }
 
+/// The Secrets that Flux newly refuses, with all other objects of their Kustomization.
+/// Source: `IsEncryptedSecret` in kustomize-controller.
+pub(super) fn undecrypted_secrets(old: &Layout<'_>, new: &Layout<'_>) -> Vec<BuildFault> {
+    let mut faults = Vec::new();
+    for (path, (file, owners)) in new {
+        let is_encrypted = file.text.contains("\nkind: Secret\n")
+            && file.text.contains("\nsops:\n")
+            && !file.text.contains("kustomize.toolkit.fluxcd.io/decrypt:");
+        if !is_encrypted || old.contains_key(path) {
+            continue;
+        }
+        let name = path.trim_end_matches(".yaml").replacen("/secret-", "/", 1);
+        let message = format!(
+            "Secret {name} is encrypted with SOPS, which Flux refuses without `spec.decryption`"
+        );
+        faults.extend(owners.iter().filter(|owner| cannot_decrypt(owner)).map(|owner| {
+            BuildFault {
+                cause: ApplyErrorCause::Object,
+                application: owner.application.id(),
+                message: message.clone(),
+                full_message: message.clone(),
+                inputs: Some(owner.inputs.paths.clone()),
+            }
+        }));
+    }
+    faults
+}
+
+/// The root often gets its `decryption` from the installer of Flux.
+fn cannot_decrypt(Node { application, .. }: &Node) -> bool {
+    application.kind == Kind::Kustomization
+        && application.name() != "flux-system"
+        && !application.spec().has("decryption")
+}
+
 /// They are no gaps, because their effect is known: nothing is deployed from them.
 fn emptied_kustomizations(
     application: &str,
@@ -126,7 +161,7 @@ impl Engine {
                 before.iter().flat_map(|old| old.refused_values.intersection(&after.refused_values))
             {
                 let message = format!(
-                    "Helm refuses this release, as it did before the change; correct the values. The chart's values.schema.json says: {refusal}"
+                    "Helm refuses this release, as it did before the change; correct the values, or the schema if it is at fault. The chart's values.schema.json says: {refusal}"
                 );
                 found.insert((PlanWarningCause::RefusedValues, message));
             }

@@ -342,7 +342,10 @@ impl Engine {
         let mut old_files = self.conclude(self.lay_out(&old, &old_scopes))?;
         let mut new_files = self.conclude(self.lay_out(&new, &new_scopes))?;
         self.conclude(marker.mark(&mut old_files, &mut new_files))?;
-        let report = super::faults::report(&old, &changed, &new_files);
+        let mut report = super::faults::report(&old, &changed, &new_files);
+        if self.setup.reads_more {
+            report.faults.extend(super::faults::undecrypted_secrets(&old_files, &new_files));
+        }
         found.report = BuildReport { warnings: found.report.warnings, ..report };
         (found.before, found.after) = (to_manifests(old_files), to_manifests(new_files));
         Ok(found)

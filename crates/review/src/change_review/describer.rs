@@ -107,6 +107,11 @@ impl<'d> Describer<'d> {
             description.effects.insert(0, vec![Span::text(refusal)]);
         } else if item.is_refused {
             description.drop_effects();
+            if item.verb == Verb::Move {
+                description
+                    .effects
+                    .insert(1, vec![Span::text("unless its old owner deletes it first")]);
+            }
         } else if has_varying_values && item.verb == Verb::Update && description.parts.is_empty() {
             if description.restart != Restart::None || item.class >= Class::Outage {
                 let note = "It has values that are not compared.";

@@ -314,9 +314,12 @@ fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, R
     let has = |reading| of_plans.iter().any(|edit| edit.reading == reading);
     // An unknown effect has the most context.
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
+    // The values of other environments get nearly the same edit, though nothing may read them.
+    let is_edit_of_values = edit.content.is_none() && edit.path.contains("values");
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)
             && values.reflect(edit.whole_lines())
+            && !(is_edit_of_values && values.lack_new_text_of(edit.whole_lines()))
             && !values.lack_object_of(&edit.diff.lines));
     let mut unrendered = [Reading::OnlyText, Reading::Partial, Reading::ModuleCode].into_iter();
     let otherwise = if is_cause { Reading::Cause } else { edit.reading };

@@ -22,7 +22,7 @@ const IDENTITY: [&str; 3] = ["apiVersion", "kind", "metadata"];
 const DESCRIPTIVE_LABELS: [&str; 6] =
     ["app", "app.kubernetes.io", "chart", "helm.sh", "heritage", "release"];
 
-/// The labels and annotations of a new object that may have an effect, and whether they are all.
+/// The metadata of a new object that may have an effect, and whether that is all.
 pub(super) fn metadata_fields(change: &Change) -> (Vec<FieldView>, bool) {
     let mut fields = Vec::new();
     let metadata = change.after.get("metadata").filter(|_| is_manifest(&change.after));
@@ -47,7 +47,7 @@ pub(super) fn metadata_fields(change: &Change) -> (Vec<FieldView>, bool) {
                     }
                 }
             }
-            _ => is_whole_metadata = false,
+            _ => fields.push(added(name, format_value(value))),
         }
     }
     (fields, is_whole_metadata)

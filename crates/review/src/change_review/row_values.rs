@@ -154,6 +154,19 @@ impl RowValues {
         assignments(lines, ':').len() > 2 && !replaced.iter().all(|line| self.have_value(line))
     }
 
+    /// Whether a diff gives a field a text that no row has.
+    pub(super) fn lack_new_text_of(&self, lines: &[DiffLine]) -> bool {
+        let all: HashSet<Assignment> = assignments(lines, ':').into_iter().collect();
+        all.iter().any(|line| {
+            line.is_new
+                && !line.name.is_empty()
+                && !is_common(&line.value)
+                && !line.value.starts_with(['{', '[', '('])
+                && !all.contains(&Assignment::new(false, &line.name, &line.value))
+                && !self.have_value(line)
+        })
+    }
+
     /// A build may give a value another name, or put it into a longer text.
     fn have_value(&self, line: &Assignment) -> bool {
         if self.assignments.contains_key(line) {

@@ -9,6 +9,7 @@ use super::template::Syntax;
 use super::{record_possible, sources};
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
+use crate::gitops::download::Revision;
 use crate::gitops::failure::Built;
 use crate::gitops::inputs::Inputs;
 use crate::gitops::output::{Object, Output};
@@ -28,6 +29,7 @@ pub(in crate::gitops) fn build(
         for (_, settings) in generator.members("") {
             override_template(&mut template, settings.at("template"));
         }
+        let known_paths = inputs.paths.clone();
         let generated = generators.run(generator, &[], inputs).and_then(|all| {
             let one = |parameters| instantiate(set, &template, generators.syntax, parameters);
             all.iter().map(one).collect::<Built<Vec<_>>>()
@@ -43,6 +45,9 @@ pub(in crate::gitops) fn build(
                     context.record_alias(source.text("repoURL"), path, inputs);
                 }
             }
+            if is_for_another_repository(context, generator, &template) {
+                inputs.guessed_paths.extend(&inputs.paths - &known_paths);
+            }
             if set.spec().text("templatePatch").contains("source") {
                 inputs.record(context.local, "");
             }
@@ -52,6 +57,14 @@ pub(in crate::gitops) fn build(
     context.engine.step(&("set", &applications), |_| {
         Ok(applications.iter().cloned().map(Object::from).collect())
     })
+}
+
+/// Whether a Git generator and all that it generates name one repository, which is not known to be this one.
+fn is_for_another_repository(context: &Context<'_>, generator: &Value, template: &Value) -> bool {
+    let url = generator.text("git/repoURL");
+    !url.is_empty()
+        && !context.engine.is_this_repository(url, Revision::Name(""))
+        && sources(template.at("spec")).iter().all(|source| source.text("repoURL") == url)
 }
 
 /// Empty fields of a generator's template do not count.

@@ -13,6 +13,7 @@ use super::selections::RequiredSelections;
 use super::{Coverage, edge_types, required_lists};
 use crate::objects::blast_radius::{self, GraphQueries, MAX_DEPENDENTS, Walk};
 use crate::objects::label_selector;
+use crate::objects::observed::FolderContents;
 use crate::rules::format::Managed;
 use crate::rules::pattern::FieldPattern;
 
@@ -92,6 +93,8 @@ fn managed<'a>(
         }
     });
     let folders = how.folder.iter().flat_map(|path| path.texts(object));
+    // The files of a build are sorted by namespace, and have no paths in the repository.
+    let folders = folders.filter(|_| graph.related.contents != FolderContents::WithApplications);
     let prefixes: Vec<String> = folders.filter_map(|folder| path_prefix(folder, deleted)).collect();
     let is_in_folder = |other: &Node<'_>| {
         // The target's folder is either a part of the repository, or published as its root.

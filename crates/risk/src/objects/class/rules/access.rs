@@ -316,12 +316,13 @@ fn check_service_account(context: &RuleContext<'_>, out: &mut Findings) {
         let role = quote::name(
             role.rsplit(':').next().and_then(|name| name.split('@').next()).unwrap_or(role),
         );
+        let noun = if key.ends_with("/tenant-id") { "tenant" } else { "identity" };
         let class = if new.contains_key(key) { DISRUPTIVE } else { OUTAGE };
         out.add(
             class,
             POSSIBLE,
             "account.cloud-role-lost",
-            format!("its new pods lose the cloud identity {role}"),
+            format!("its new pods lose the cloud {noun} {role}"),
         );
     }
     let off =

@@ -19,7 +19,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 19] = [
+const EXCEPTIONS: [Exception; 20] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -38,6 +38,13 @@ const EXCEPTIONS: [Exception; 19] = [
         rule: "argo.project-roles-widened",
         applies: only_denies_more,
         says: "its members may do less",
+    },
+    Exception {
+        rule: "argo.revision",
+        applies: |before, after| {
+            has_further_sources(before, after) || has_further_sources(after, before)
+        },
+        says: "has another set of sources",
     },
     Exception {
         rule: "argo.source-removed",
@@ -162,6 +169,12 @@ fn is_in_kept_source(context: &RuleContext<'_>, matched: &Match<'_>) -> bool {
         })
     });
     is_kept && !context.case.rules.is_own(&matched.rule)
+}
+
+/// Whether `more` has each source of `fewer` as it is, and others.
+fn has_further_sources(fewer: &Value, more: &Value) -> bool {
+    sources(fewer).count() < sources(more).count()
+        && sources(fewer).all(|source| sources(more).any(|other| other == source))
 }
 
 fn keeps_destination(before: &Value, after: &Value) -> bool {

@@ -26,7 +26,9 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if old_class != new_class {
         let [old, new] = [old_class, new_class]
             .map(|class| if class.is_empty() { "the default" } else { quote::name(class) });
-        let says = format!("its class changes from {old} to {new}, so its controller drops it");
+        let says = format!(
+            "its class changes from {old} to {new}, so another controller may serve it, or none"
+        );
         return out.add(OUTAGE, POSSIBLE, "ingress.class", says);
     }
     if !context.touches("/spec") {
