@@ -67,3 +67,13 @@ fn a_password_that_is_the_name_of_its_application_hides_no_address() {
     let text = review(&team, "sed -i s/old/new/ forge/values.yaml");
     assert!(text.contains("+url: /forge/new") && !text.contains("password: forge"), "{text}");
 }
+
+#[test]
+fn a_generated_secret_names_its_keys() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "secretGenerator: [{name: login, envs: [login.env]}]\n"),
+        ("app/login.env", "ALPHA=Zq81first\nBETA=Zq72second\n"),
+    ]);
+    let text = review(&team, "sed -i s/first/third/ app/login.env");
+    assert!(text.contains("may change: ALPHA, BETA") && !text.contains("Zq"), "{text}");
+}

@@ -77,3 +77,16 @@ fn an_absolute_path_is_blamed_on_its_own_line() {
     let edit = r"printf -- '- /app/b.yaml\nnamespace: shop\n' >>app/kustomization.yaml";
     team.says(&with_programs(&format!("{edit}; cs -q diff")), 1, "app/kustomization.yaml:3");
 }
+
+#[test]
+fn a_release_with_refused_values_restarts_nothing() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: web")),
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "tag: one\n"),
+        ("web/values.schema.json", r#"{"properties": {"tag": {"type": "string"}}}"#),
+        ("web/templates/a.yaml", &WEB.replace("1.0", "{{ .Values.tag }}")),
+    ]);
+    let text = review(&team, "echo 'tag: 2' >web/values.yaml");
+    assert!(text.starts_with("WILL NOT APPLY") && !text.contains("restart"), "{text}");
+}

@@ -101,6 +101,14 @@ impl<'d> Describer<'d> {
                 description.risk.is_only_possible = true;
             }
         }
+        if super::refusals::refuses_application(&self.page.plan.effect)
+            && !self.context.shows_sources
+            && !description.risk.is_dangerous()
+            && description.risk.flags.is_empty()
+        {
+            description.effects.clear();
+            description.restart = Restart::None;
+        }
         if item.is_refused && self.context.shows_sources {
             // An approver may overrule the check, and has to know what then follows.
             let refusal = "will be refused, unless the check is wrong";

@@ -45,3 +45,11 @@ pub(super) fn summary(plans: &[PlanChanges<'_>], error_count: usize) -> Line {
         ids => vec![Span::text(format!("{} objects have {count}", ids.len()))],
     }
 }
+
+/// Whether Helm or Flux refuses a whole application that builds. A plan does not say which objects it has.
+pub(super) fn refuses_application(effect: &Effect) -> bool {
+    effect.will_not_apply.iter().any(|error| {
+        error.cause == ApplyErrorCause::Values
+            || (error.cause == ApplyErrorCause::Object && error.change.is_empty())
+    })
+}

@@ -9,14 +9,16 @@ use countersign_core::document::ids::{IdParts, Pointer, ResourceId};
 use countersign_manifest::document::effect::{Change, Class, Step};
 use countersign_manifest::document::json::walk_with_pointers;
 use countersign_manifest::image::Image;
+use countersign_plan::built::secrets::kept_keys;
 use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
 use super::describer::Describer;
 use super::object::{Mark, ObjectChange, Part};
+use crate::Detail;
 use crate::built::is_application;
 use crate::field_change::FieldView;
-use crate::span::Span;
+use crate::span::{Span, comma_list};
 use crate::verb::Verb;
 
 /// The share of their values that two objects must have in common, in percent.
@@ -214,7 +216,14 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     let stem = renaming.generated_stem().filter(|_| is_update).map(str::to_owned);
     // The values of a Secret are hidden, so they may differ too.
     if old.change.resource.is_secret() {
-        parts.push(Part::Note(vec![Span::text("Hidden values may change.")]));
+        let keys = kept_keys(&old.change.before, &old.change.after);
+        let start = if keys.is_empty() {
+            "Hidden values may change."
+        } else {
+            "Hidden values may change: "
+        };
+        let names = comma_list(&keys, Detail::Folded, |key| Span::name(key));
+        parts.push(Part::Note([vec![Span::text(start)], names].concat()));
     }
     if parts.is_empty() && omitted.is_empty() {
         parts.push(Part::Note(vec![Span::text("Only names differ.")]));

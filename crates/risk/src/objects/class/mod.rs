@@ -80,7 +80,12 @@ fn effective_change<'a>(change: &'a ChangeView<'a>, out: &mut Findings) -> Chang
     }
     if ChangeKind::from_steps(change.actions) == ChangeKind::Replace && is_repeated_hook(change) {
         effective.actions = &[Step::Update];
-        out.add(Class::Mutating, Certainty::Certain, "hook.repeated", "is a hook that runs again");
+        out.add(
+            Class::Mutating,
+            Certainty::Certain,
+            "hook.repeated",
+            "is a hook, and is created anew whenever its event occurs",
+        );
     }
     effective
 }

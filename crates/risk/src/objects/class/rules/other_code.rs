@@ -96,13 +96,17 @@ fn command_line(container: &Value) -> Vec<String> {
     command.iter().chain(arguments).map(|word| without_version(&to_text(word)).to_owned()).collect()
 }
 
-/// `--version=` for `--version=v1.2.3`, which is no more of a change than a new tag. Any other argument
-/// stays whole, so that neither a script nor an address can change unseen.
+/// `--version=` for `--version=v1.2.3`, and `team/engine:` for `team/engine:v1.2.3`. Those are no more of a
+/// change than a new tag. Any other argument stays whole, so that neither a script nor an address can change unseen.
 fn without_version(argument: &str) -> &str {
-    let (option, value) = argument.split_at(argument.find('=').map_or(0, |at| at + 1));
+    let (start, value) = argument.split_at(argument.rfind(['=', ':']).map_or(0, |at| at + 1));
     let numbers: Vec<&str> = value.strip_prefix('v').unwrap_or(value).split('.').collect();
     let is_version = numbers.len() == 3 && numbers.iter().all(|one| one.parse::<u32>().is_ok());
-    if is_version && option.ends_with("version=") { option } else { argument }
+    let is_option = start.strip_suffix("version=").is_some_and(|name| !name.contains('='));
+    let is_image = start
+        .strip_suffix(':')
+        .is_some_and(|name| name.contains('/') && !name.contains([' ', ':']));
+    if is_version && (is_option || is_image) { start } else { argument }
 }
 
 #[cfg(test)]
@@ -116,6 +120,8 @@ mod tests {
             ("--version=v1.19.4", "--version=v1.20.0", true),
             ("--chart-version=1.2.3", "--chart-version=2.0.0", true),
             ("--version=v1.19.4", "--version=v1.20.0;id", false),
+            ("team/engine:v1.2.3", "team/engine:v1.3.0", true),
+            ("team/engine:v1.2.3", "other/engine:v1.3.0", false),
             ("--server=10.0.1", "--server=10.0.2", false),
             ("--version=v1.19.4", "--kernel-version=v1.19.4", false),
         ] {
