@@ -246,8 +246,12 @@ impl Builds {
         // Only plans of directories record such findings.
         if folder.job.has_deployer {
             engine.check_releases(&old_sources, &new_sources, &mut diff.report)?;
-            if diff.failure.is_none() {
-                diff.report.lookup = engine.find_lookup(&new_sources)?;
+            if diff.failure.is_none()
+                && let Some(lookup) = engine.find_lookup(&new_sources)?
+            {
+                diff.report.caveats.push(format!(
+                    "Not compared: the values that {lookup} gets from the cluster. They may replace those that are shown."
+                ));
             }
         }
         // A side that lacks the folder is bound to all of it. Only the other side tells what is deployed.

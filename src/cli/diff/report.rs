@@ -223,7 +223,7 @@ impl Report<'_> {
         {
             ""
         } else {
-            "Nothing that was rendered shows this edit. If a command renders the file, add `--render 'COMMAND'`."
+            "What deploys the file is unknown, or was not rendered. If a command renders it, add `--render 'COMMAND'`."
         };
         let lists = [
             (

@@ -90,3 +90,15 @@ fn a_release_with_refused_values_restarts_nothing() {
     let text = review(&team, "echo 'tag: 2' >web/values.yaml");
     assert!(text.starts_with("WILL NOT APPLY") && !text.contains("restart"), "{text}");
 }
+
+#[test]
+fn a_duplicate_key_in_a_secret_passes_no_threshold() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\ntype: Opaque\nstringData: {a: Zq81first}\n";
+    let team = without_project(&[("app/a.yaml", secret)]);
+    let text = team.says(
+        "echo 'type: Opaque' >>app/a.yaml; cs -q diff --fail-on outage",
+        1,
+        "NOT REVIEWED",
+    );
+    assert!(!text.contains("Zq81"), "{text}");
+}

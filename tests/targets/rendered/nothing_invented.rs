@@ -511,3 +511,11 @@ fn a_new_release_shows_its_values() {
     let text = review(&team, "true");
     assert!(text.contains("+retention: 30d"), "{text}");
 }
+
+#[test]
+fn a_comment_is_escaped_once() {
+    let team = without_project(&[("app/web.yaml", WEB)]);
+    team.write("app/web.yaml", &WEB.replace("1.0'}]}", "1.1'}]} # 更新（毎週）\u{202e}"));
+    let text = review(&team, "true");
+    assert!(text.contains(r"\u{202e}") && !text.contains(r"\u{5c}"), "{text}");
+}

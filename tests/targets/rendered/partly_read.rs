@@ -325,3 +325,19 @@ fn flux_refuses_an_encrypted_secret_without_decryption() {
         assert_eq!(text.starts_with("WILL NOT APPLY"), is_refused, "{text}");
     }
 }
+
+#[test]
+fn flux_waits_for_a_new_version_of_a_chart_in_git() {
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/release.yaml", RELEASE),
+        ("chart/Chart.yaml", CHART),
+        ("chart/values.yaml", "web: {size: small}\n"),
+        ("chart/templates/a.yaml", SIZE),
+    ]);
+    let waits = |edit: &str| {
+        team.ok(&with_programs(&format!("{edit}; cs -q diff"))).contains("An installed release")
+    };
+    assert!(waits("sed -i s/small/large/ chart/values.yaml"));
+    assert!(!waits("sed -i s/1.0.0/1.0.1/ chart/Chart.yaml"));
+}

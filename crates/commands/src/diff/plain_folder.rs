@@ -142,6 +142,11 @@ fn plannable(file: &ChangedFile) -> Result<ChangedFile, WorkflowError> {
     }
     let mut file = file.clone();
     if matches!(file.masked(), Err(RequestError::Secrets { .. })) {
+        // The text without the values would not have the duplicate any more.
+        let new_text = String::from_utf8_lossy(file.after.as_deref().unwrap_or_default());
+        if let Some(duplicate) = read::find_duplicate_key(&new_text, &Limits::default()) {
+            return Err(unreadable(duplicate.to_string()));
+        }
         for bytes in file.before.iter_mut().chain(&mut file.after) {
             let text =
                 without_secret_values(bytes).map_err(|problem| unreadable(problem.to_string()))?;

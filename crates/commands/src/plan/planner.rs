@@ -393,9 +393,7 @@ fn plan_folder(
     })?;
     let plan = schema::record_apply_errors(plan, folder.origin, replace)?;
     let mut planned = Planned::new(plan, notes, input_digest(edits), rules);
-    if let Some(lookup) = &folder.origin.report.lookup {
-        planned.notes.push(format!("Not compared: the values that {lookup} gets from the cluster. They may replace those that are shown."));
-    }
+    planned.notes.extend_from_slice(&folder.origin.report.caveats);
     if folder.settings.render.is_none() {
         match kustomize::check_lists(edits, folder.settings, folder.read) {
             Ok(notes) => planned.notes.extend(notes),

@@ -15,6 +15,7 @@ use super::failure::{Blame, Failure};
 use super::helm::SharedValues;
 use super::inputs::Inputs;
 use super::manifests::Layout;
+use super::tree::{Tree, join, locate};
 use super::value::{Fields, UNKNOWN};
 use crate::schema::is_placeholder;
 use crate::will_not_apply::{BuildFault, BuildReport};
@@ -76,6 +77,28 @@ pub(super) fn undecrypted_secrets(old: &Layout<'_>, new: &Layout<'_>) -> Vec<Bui
         }));
     }
     faults
+}
+
+/// Says so if the chart of a HelmRelease is edited in a way that Flux ignores.
+/// Source: Flux documentation, "Helm Charts", "Reconcile strategy".
+pub(super) fn unreleased_chart(node: &Node, before: &Tree, after: &Tree) -> Option<String> {
+    let chart = node.application.spec().at("chart/spec");
+    if chart.text("sourceRef/kind") != "GitRepository"
+        || chart.text("reconcileStrategy") == "Revision"
+    {
+        return None;
+    }
+    let directory = locate("", chart.text("chart")).ok()?;
+    let is_edited = |name: &str| {
+        let path = join(&directory, name);
+        let old = before.entries(&path).map(|(file, blob)| (file, blob.id()));
+        old.ne(after.entries(&path).map(|(file, blob)| (file, blob.id())))
+    };
+    ((is_edited("templates") || is_edited("values.yaml")) && !is_edited("Chart.yaml")).then(|| {
+        format!(
+            "An installed release gets the edits of {directory}/ only with a new `version` in Chart.yaml, or with `reconcileStrategy: Revision`."
+        )
+    })
 }
 
 /// The root often gets its `decryption` from the installer of Flux.

@@ -346,6 +346,9 @@ impl Engine {
         if self.setup.reads_more {
             report.faults.extend(super::faults::undecrypted_secrets(&old_files, &new_files));
         }
+        let unreleased =
+            |node: &&Node| super::faults::unreleased_chart(node, &before.tree, &after.tree);
+        report.caveats.extend(BTreeSet::from_iter(changed.iter().filter_map(unreleased)));
         found.report = BuildReport { warnings: found.report.warnings, ..report };
         (found.before, found.after) = (to_manifests(old_files), to_manifests(new_files));
         Ok(found)

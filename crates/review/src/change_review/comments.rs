@@ -121,7 +121,7 @@ pub(super) fn comment_notes(comments: Vec<(Vec<Comment>, &String)>, detail: Deta
             }
             // The diff has escaped the selector that makes a symbol an emoji.
             let text = lines.join(" ").replace("\\u{fe0f}", "");
-            line.extend([Span::text(": "), Span::prose(text)]);
+            line.extend([Span::text(": "), Span::prose(unescape(&text))]);
             notes.push(Part::Note(line));
         }
     }
@@ -132,4 +132,18 @@ pub(super) fn comment_notes(comments: Vec<(Vec<Comment>, &String)>, detail: Deta
         ))]));
     }
     notes
+}
+
+/// Undoes the escapes of a diff. A note escapes its text itself, and would escape those again.
+fn unescape(text: &str) -> String {
+    let mut parts = text.split("\\u{");
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let decoded = part.split_once('}').and_then(|(digits, rest)| {
+            let character = char::from_u32(u32::from_str_radix(digits, 16).ok()?)?;
+            Some(format!("{character}{rest}"))
+        });
+        plain.push_str(&decoded.unwrap_or_else(|| format!("\\u{{{part}")));
+    }
+    plain
 }

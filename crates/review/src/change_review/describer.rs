@@ -122,7 +122,8 @@ impl<'d> Describer<'d> {
             }
         } else if has_varying_values && item.verb == Verb::Update && description.parts.is_empty() {
             if description.restart != Restart::None || item.class >= Class::Outage {
-                let note = "It has values that are not compared.";
+                description.restart = Restart::None;
+                let note = "It has values that are not compared, and stays as it is if they do.";
                 description.parts.push(Part::Note(vec![Span::text(note)]));
             } else {
                 // The rules have taken two placeholders for a change.
