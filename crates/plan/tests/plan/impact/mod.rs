@@ -2,6 +2,7 @@
 
 mod access;
 mod alarms;
+mod application_sources;
 mod cloud_alarms;
 mod content;
 mod differences;
