@@ -89,11 +89,7 @@ pub(super) fn unreleased_chart(node: &Node, before: &Tree, after: &Tree) -> Opti
         return None;
     }
     let directory = locate("", chart.text("chart")).ok()?;
-    let is_edited = |name: &str| {
-        let path = join(&directory, name);
-        let old = before.entries(&path).map(|(file, blob)| (file, blob.id()));
-        old.ne(after.entries(&path).map(|(file, blob)| (file, blob.id())))
-    };
+    let is_edited = |name: &str| !before.is_same_at(&join(&directory, name), after);
     ((is_edited("templates") || is_edited("values.yaml")) && !is_edited("Chart.yaml")).then(|| {
         format!(
             "An installed release gets the edits of {directory}/ only with a new `version` in Chart.yaml, or with `reconcileStrategy: Revision`."

@@ -245,10 +245,7 @@ impl<'d> Transition<'d> {
     /// Whether an application with its old settings builds the same from the new commit.
     fn has_same_inputs(&self, old: &Node) -> bool {
         let (before, after) = (&self.before.tree, &self.after.tree);
-        let has_same_files = old.inputs.paths.iter().all(|path| {
-            let old_files = before.entries(path).map(|(name, blob)| (name, blob.id()));
-            old_files.eq(after.entries(path).map(|(name, blob)| (name, blob.id())))
-        });
+        let has_same_files = old.inputs.paths.iter().all(|path| before.is_same_at(path, after));
         // Another version of a source or of values is known from those who use it.
         let is_edited = |(name, digest): (&String, &String)| {
             let mut versions =

@@ -162,6 +162,12 @@ impl Tree {
         [&self.files, &self.links, &self.submodules].into_iter().flat_map(|all| under(all, path))
     }
 
+    /// Whether a file, or all in a folder, is the same in another tree.
+    pub(super) fn is_same_at(&self, path: &str, other: &Self) -> bool {
+        let own = self.entries(path).map(|(name, blob)| (name, blob.id()));
+        own.eq(other.entries(path).map(|(name, blob)| (name, blob.id())))
+    }
+
     pub(super) fn contains(&self, path: &str) -> bool {
         self.entries(path).next().is_some()
     }
