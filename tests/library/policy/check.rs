@@ -381,6 +381,40 @@ is_job(one) if one.resource.knd == \"Job\"\nname_of(one) := one.name\n";
 }
 
 #[test]
+fn a_mistake_behind_a_helper_rule_is_a_warning() {
+    let helpers = "package main
+changes := input.effect.changes
+errors := input.effect.willNotApply
+deleted contains c if { some c in changes; \"delete\" in c.actions }
+resources := [c.resource | some c in deleted]
+flags contains flag if some flag in changes[_].flags
+mixed contains c if some c in changes
+mixed contains c.after if some c in changes\n";
+    for (test, says) in [
+        ("changes[_].clas == \"outage\"", Some("no plan has `clas`")),
+        ("some c in deleted; c.class == \"outgae\"", Some("outgae")),
+        ("some c in deleted; not c.after", Some("`c.after == null`")),
+        ("resources[_].knd == \"Job\"", Some("no plan has `knd`")),
+        ("every c in changes { c.resource.nme }", Some("no plan has `nme`")),
+        ("some r in resources; r.kind == \"Job\"", None),
+        ("flags.host; not flags.exposure; not errors", None),
+        ("some c in mixed; c.spec", None),
+        ("changes := [{\"size\": 1}]; changes[_].size", None),
+    ] {
+        let rules = rule(&format!("msg := \"x\"\n\t{test}"));
+        let files = [("m.rego", &*rules), ("h.rego", helpers), ("limits/d.json", "{}")];
+        let warnings = verdict_of(&files).unwrap().warn;
+        let warning = warnings.iter().find(|warning| warning.rule == "policy.misspelled");
+        match says {
+            Some(says) => {
+                assert!(warning.expect(test).message.contains(says), "{test}: {warning:?}")
+            }
+            None => assert!(warning.is_none(), "{test}: {warning:?}"),
+        }
+    }
+}
+
+#[test]
 fn unused_data_is_reported() {
     let reads = rule("msg := \"x\"\n\tcount(input.effect.changes) > limits.changes");
     let data = r#"{"limits": {"changes": 9}, "teams": ["sre"]}"#;

@@ -44,6 +44,10 @@ impl RuleVisitor<'_, '_> {
     fn shape_of(&self, member: &Expr) -> Option<Shape> {
         let chain = chain(member);
         let variable = chain.variable().filter(|_| chain.is_static())?;
+        // A helper rule is undefined if the plan lacks the member that it names.
+        if self.resolve_through_rule(&chain, &[]).is_some() {
+            return None;
+        }
         let steps = chain.static_prefix();
         let names: Vec<&str> = steps.iter().map(String::as_str).collect();
         match self.index.input {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::resolve::RuleVisitor;
 use super::symbols::SymbolTable;
 use super::syntax::{chain, string_literal};
-use super::{BUILTIN_PACKAGE, object, resolve};
+use super::{BUILTIN_PACKAGE, object, passes};
 use crate::bundle::{BundleFile, FileRole};
 use crate::engine;
 use crate::input::PolicyInput;
@@ -77,14 +77,7 @@ pub fn expected_input(files: &[BundleFile]) -> Option<PolicyInput> {
     }
     let parsed = engine.get_modules().clone();
     let index = SymbolTable::build(&set, &parsed, &Value::Null, &mut Vec::new());
-    let mut read = ReadMembers::default();
-    resolve::check_rules(
-        &index,
-        &mut Vec::new(),
-        &mut Vec::new(),
-        &mut Default::default(),
-        &mut read,
-    );
+    let read = passes::check_rules(&index).members;
 
     // The built-in library reads the plan.
     if read.of_data.contains(BUILTIN_PACKAGE) {

@@ -9,7 +9,9 @@ mod data_conflicts;
 mod entrypoints;
 mod expected_input;
 mod heads;
+mod helper_rules;
 mod imports;
+mod passes;
 mod recursion;
 mod rewrites;
 mod symbols;
@@ -77,15 +79,10 @@ pub(super) fn check(
     }
     let parsed = engine.get_modules().clone();
     let index = symbols::SymbolTable::build(set, &parsed, data, &mut problems);
-    let mut misspellings = misspellings::check_settings(&set.data);
-    let mut rewrites = rewrites::Rewrites::default();
-    let uses = resolve::check_rules(
-        &index,
-        &mut problems,
-        &mut misspellings,
-        &mut rewrites,
-        &mut Default::default(),
-    );
+    let passes::Pass { problems: in_rules, mut misspellings, rewrites, uses, .. } =
+        passes::check_rules(&index);
+    problems.extend(in_rules);
+    misspellings.extend(misspellings::check_settings(&set.data));
     misspellings.sort();
     misspellings.dedup();
     let catalogue =

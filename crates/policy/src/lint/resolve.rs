@@ -7,81 +7,17 @@ use countersign_manifest::diagnostic::Problem;
 use regorus::unstable::{AssignOp, Expr, Literal, Query, Ref, Rule, RuleBody, RuleHead, Span};
 
 use super::arguments::{Arguments, describe_unknown_field};
-use super::entrypoints::{is_partial_rule, is_selected};
 use super::expected_input::ReadMembers;
+use super::helper_rules::HelperRules;
+use super::imports;
 use super::input_paths::InputSchema;
 use super::object;
-use super::recursion::RuleDependencies;
 use super::rewrites::Rewrites;
 use super::scope::{self, Scope};
 use super::symbols::{ParsedModule, Path, SymbolTable};
-use super::syntax::{Chain, InputPath, arity, chain, head, subexpressions};
-use super::unsatisfiable::{self, Precondition, RuleConditions};
-use super::{heads, imports};
+use super::syntax::{Chain, InputPath, chain, subexpressions};
+use super::unsatisfiable::Precondition;
 use crate::input::PolicyInput;
-
-/// Checks every rule and returns the dependency graph.
-pub(super) fn check_rules(
-    index: &SymbolTable<'_>,
-    problems: &mut Vec<Problem>,
-    misspellings: &mut Vec<Problem>,
-    rewrites: &mut Rewrites,
-    members: &mut ReadMembers,
-) -> RuleDependencies {
-    let mut uses = RuleDependencies::new();
-    let mut definitions = Vec::new();
-    let shape = InputSchema::for_plan();
-    let mut arguments = Arguments::default();
-    for module in &index.modules {
-        check_imports(index, module, problems);
-        for rule in &module.module.policy {
-            heads::rewrite(module.file, rule, rewrites);
-            let path = [module.package.clone(), chain(head(rule).name).names()].concat();
-            let reads = uses.entry(path.clone()).or_default();
-            arguments.enter_definition(&path, rule);
-            let (scopes, bodies) = (Vec::new(), Vec::new());
-            let mut walk = RuleVisitor {
-                index,
-                module,
-                shape: &shape,
-                problems,
-                misspellings,
-                members,
-                arguments: &mut arguments,
-                rewrites: arity(rule).is_some().then_some(&mut *rewrites),
-                reads,
-                scopes,
-                bodies,
-                needed: false,
-                allow_constant: false,
-            };
-            walk.visit_rule(rule);
-            definitions.push(RuleConditions {
-                path,
-                is_partial: is_partial_rule(rule),
-                default: matches!(rule.as_ref(), Rule::Default { .. }),
-                is_evaluated: is_selected(module) && !module.file.tests,
-                bodies: walk.bodies,
-            });
-        }
-    }
-    misspellings.extend(arguments.unknown_fields(&shape));
-    if index.input != PolicyInput::Plan {
-        unsatisfiable::check(index, &definitions, problems);
-    }
-    uses
-}
-
-fn check_imports(index: &SymbolTable<'_>, module: &ParsedModule<'_>, problems: &mut Vec<Problem>) {
-    for import in &module.module.imports {
-        let chain = chain(&import.refr);
-        let needed = index.input == PolicyInput::Plan;
-        if needed && chain.variable() == Some("data") && !index.exists(&chain.static_prefix()) {
-            let message = format!("nothing is defined at {}", import.refr.span().text());
-            problems.push(Problem::in_file(&module.file.file, import.span.line, message));
-        }
-    }
-}
 
 /// Members of `show -json` that vary between runs, and so are left out of plans.
 const VOLATILE_MEMBERS: [&str; 3] = ["relevant_attributes", "resource_drift", "timestamp"];
@@ -91,18 +27,20 @@ pub(super) struct RuleVisitor<'a, 'p> {
     pub(super) index: &'a SymbolTable<'a>,
     pub(super) module: &'a ParsedModule<'a>,
     pub(super) shape: &'a InputSchema,
+    /// `None` in the pass that finds errors, which follows neither helper rules nor `every`.
+    pub(super) helpers: Option<&'a HelperRules>,
     pub(super) problems: &'p mut Vec<Problem>,
     pub(super) misspellings: &'p mut Vec<Problem>,
     pub(super) members: &'p mut ReadMembers,
     pub(super) arguments: &'p mut Arguments,
     /// `None` unless the rule is a function.
-    rewrites: Option<&'p mut Rewrites>,
+    pub(super) rewrites: Option<&'p mut Rewrites>,
     pub(super) reads: &'p mut BTreeSet<Path>,
     pub(super) scopes: Vec<Scope>,
     /// What each body of the rule needs.
-    bodies: Vec<Vec<Precondition>>,
+    pub(super) bodies: Vec<Vec<Precondition>>,
     /// Whether the body can only be true if the current expression is defined.
-    needed: bool,
+    pub(super) needed: bool,
     /// Whether the next expression may be a member that is the same in every plan.
     pub(super) allow_constant: bool,
 }
@@ -138,14 +76,13 @@ impl RuleVisitor<'_, '_> {
         self.scopes.iter().any(|scope| scope.bound.contains(name) || scope.declared.contains(name))
     }
 
-    fn enter_scope(&mut self, query: &Query) {
+    pub(super) fn enter_scope(&mut self, query: &Query) {
         let scope =
             scope::from_query(query, &|name| self.is_global(name) && !self.is_declared(name));
         self.scopes.push(scope);
         for stmt in &query.stmts {
             let (name, place) = if let Literal::SomeIn { value, collection, .. } = &stmt.literal {
-                let item = |place: InputPath| [place, vec![None]].concat();
-                (value, self.resolve_input_path(collection).map(item))
+                (value, self.resolve_item_path(collection))
             } else if let Literal::Expr { expr, .. } = &stmt.literal
                 && let Expr::AssignExpr { op: AssignOp::ColEq, lhs, rhs, .. } = expr.as_ref()
             {
@@ -161,6 +98,12 @@ impl RuleVisitor<'_, '_> {
         }
     }
 
+    /// The path into `input` of the items of a collection, if known.
+    fn resolve_item_path(&self, collection: &Expr) -> Option<InputPath> {
+        self.resolve_through_rule(&chain(collection), &[None])
+            .or_else(|| Some([self.resolve_input_path(collection)?, vec![None]].concat()))
+    }
+
     /// The path into `input` that an expression refers to, if known.
     pub(super) fn resolve_input_path(&self, expr: &Expr) -> Option<InputPath> {
         let chain = chain(expr);
@@ -171,7 +114,10 @@ impl RuleVisitor<'_, '_> {
             None => {
                 let path = self.root(name)?;
                 let (root, path) = path.split_first()?;
-                (root == "input").then(|| path.iter().cloned().map(Some).collect())?
+                if root != "input" {
+                    return self.resolve_through_rule(&chain, &[]);
+                }
+                path.iter().cloned().map(Some).collect()
             }
         };
         place.extend(chain.to_path());
@@ -191,11 +137,11 @@ impl RuleVisitor<'_, '_> {
         self.needed = needed;
     }
 
-    fn leave_scope(&mut self) {
+    pub(super) fn leave_scope(&mut self) {
         self.scopes.pop();
     }
 
-    fn visit_rule(&mut self, rule: &Rule) {
+    pub(super) fn visit_rule(&mut self, rule: &Rule) {
         match rule {
             Rule::Default { args, value, .. } => {
                 self.bind_arguments(args);
@@ -285,6 +231,11 @@ impl RuleVisitor<'_, '_> {
                     let mut scope = Scope::default();
                     let names = key.iter().chain([value]);
                     scope.bound.extend(names.map(|name| name.text().to_owned()));
+                    if self.helpers.is_some()
+                        && let Some(path) = self.resolve_item_path(domain)
+                    {
+                        scope.input_paths.insert(value.text().to_owned(), path);
+                    }
                     self.scopes.push(scope);
                     self.visit_query(query, &[]);
                     self.leave_scope();
@@ -396,6 +347,9 @@ impl RuleVisitor<'_, '_> {
             Some((root, path)) if root == "data" => {
                 self.check_data_path(span, path);
                 self.require_rule(path, !chain.is_static());
+                if let Some(steps) = self.resolve_through_rule(chain, &[]) {
+                    self.check_input_path(span, &steps);
+                }
             }
             Some((_input, path)) => {
                 let alias = path.len().saturating_sub(chain.static_prefix().len());
@@ -452,7 +406,7 @@ impl RuleVisitor<'_, '_> {
         Some(path)
     }
 
-    fn root(&self, name: &str) -> Option<Path> {
+    pub(super) fn root(&self, name: &str) -> Option<Path> {
         if let Some(alias) = self.module.aliases.get(name) {
             Some(alias.clone())
         } else if let Some(own) = self.resolve_in_package(name) {
