@@ -2,6 +2,7 @@
 
 mod history;
 mod installers;
+mod removed_targets;
 mod report;
 mod targets;
 

@@ -9,11 +9,11 @@ use countersign_commands::targets::gitops::survey_tree;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::Renderer;
-use countersign_manifest::kustomization::{is_within, resolve, split};
+use countersign_manifest::kustomization::{resolve, split};
 use countersign_manifest::object;
-use countersign_project::config::{Config, Exclude, Target, TargetPath};
+use countersign_project::config::{Config, Exclude, Target};
 use countersign_project::environment_names::{environment_in, or_default};
-use countersign_project::git::{Difference, ObjectId};
+use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
@@ -22,13 +22,13 @@ use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
 use serde_json::json;
 
-use super::installers;
+use super::{installers, removed_targets};
 
 /// The targets of one side of a change.
-struct Side {
-    files: RepositoryFiles,
-    discovery: Discovery,
-    config: Config,
+pub(super) struct Side {
+    pub(super) files: RepositoryFiles,
+    pub(super) discovery: Discovery,
+    pub(super) config: Config,
 }
 
 /// The targets of a change.
@@ -136,73 +136,21 @@ pub(super) fn discover_for_change(
     let differences = checkout.tree().repository().differences(&range.before, &range.after)?;
     let changed: Vec<String> =
         differences.iter().map(|difference| difference.path.clone()).collect();
-    let Side { files, discovery, mut config } =
-        Side::discover(checkout, &range.after, &changed, rules, session)?;
+    let mut after = Side::discover(checkout, &range.after, &changed, rules, session)?;
+    let orphans = removed_targets::find_orphans(&after, &differences);
+    if !orphans.is_empty() {
+        let before = Side::discover(checkout, &range.before, &changed, rules, session)?;
+        removed_targets::add(&mut after, before, orphans, &differences);
+    }
 
-    // A target also goes unseen if its only manifest is broken or emptied.
-    let old_files = differences.iter().filter(|difference| difference.before.is_some());
-    let mut orphans: Vec<String> = old_files.map(|difference| difference.path.clone()).collect();
-    orphans.retain(|path| may_be_deployed(path) && !discovery.reaches(path, &files));
+    let Side { files, discovery, mut config } = after;
     let mut unbuilt = BTreeMap::new();
     for path in &changed {
         if let Some(found) = discovery.unbuilt_entry_point_of(path) {
             unbuilt.insert(path.clone(), format!("{}/: {}", found.entry.path, found.reason));
         }
     }
-    // If the change breaks an entry point, that was a target before it.
-    orphans.extend(unbuilt.keys().cloned());
-    // But a folder that keeps none of its files and gets a script now has templates for that script.
-    let is_added =
-        |path: &str| differences.iter().any(|file| file.path == path && file.before.is_none());
-    for found in unbuilt.keys().filter_map(|path| discovery.unbuilt_entry_point_of(path)) {
-        let folder = found.entry.path.prefix();
-        if files.paths().filter(|path| path.starts_with(&folder)).all(is_added)
-            && files.paths().any(|path| path.starts_with(&folder) && path.ends_with(".sh"))
-        {
-            orphans.retain(|path| !path.starts_with(&folder));
-        }
-    }
-    if !orphans.is_empty() {
-        let Side { discovery: earlier, config: mut before, .. } =
-            Side::discover(checkout, &range.before, &changed, rules, session)?;
-        // If the change repairs an entry point, its files only seemed to stand alone before.
-        orphans.retain(|path| {
-            let unbuilt = earlier.unbuilt_entry_point_of(path);
-            !unbuilt.is_some_and(|old| entry_points(&config).any(|path| *path == old.entry.path))
-        });
-        let mut broken = orphans.iter().filter_map(|path| discovery.unbuilt_entry_point_of(path));
-        if broken.any(|found| entry_points(&before).any(|path| *path == found.entry.path)) {
-            // What the broken entry point deploys only seems to stand alone now.
-            retain_targets(&mut config, |target| {
-                target.as_module().is_some()
-                    || entry_point(target).is_some()
-                    || before.all_targets().any(|(.., old)| is_same_target(target, old))
-            });
-        } else if entry_points(&config).next().is_some()
-            && orphans.iter().any(|path| path.contains("template"))
-        {
-            // Templates in the root that give way to a cluster's folder were never deployed.
-            retain_targets(&mut before, |target| {
-                !entry_point(target).is_some_and(TargetPath::is_project)
-            });
-        }
-        retain_targets(&mut before, |target| !is_split_up(target, &files));
-        // A file that only needed another name to be deployed was turned off before, and no entry point.
-        let mut turned_on = renamed_in_place(&differences);
-        turned_on.retain(|path| discovery.reaches(path, &files) && !unbuilt.contains_key(*path));
-        retain_targets(&mut before, |target| {
-            entry_point(target)
-                .is_none_or(|root| turned_on.iter().all(|path| split(path).0 != root.as_str()))
-        });
-        drop_moved_entry_points(&mut config, &mut before, &differences);
-        add_removed_targets(&mut config, before, &orphans);
-    }
-    // A module in the root has every file below it, which is no sign that it reads them.
-    retain_targets(&mut config, |target| {
-        target.as_module().is_none_or(|module| !module.path.is_project())
-            || concerns_modules(&changed, &files)
-    });
-    drop_untouched_modules(&mut config, &changed);
+    drop_untouched_modules(&mut config, &changed, &files);
     rules.use_targets(config.clone(), session)?;
     let failure = discovery
         .survey_error
@@ -320,20 +268,6 @@ fn module_tables(discovery: &Discovery, default: &Label) -> String {
     tables
 }
 
-fn may_be_deployed(path: &str) -> bool {
-    object::is_manifest_name(path) || is_module_file(path) || path.ends_with(".hcl")
-}
-
-/// Whether an overlay has lost its kustomization, while the directories below it keep theirs.
-fn is_split_up(target: &Target, files: &RepositoryFiles) -> bool {
-    let overlay = target.as_directory().filter(|own| own.render == Some(Renderer::Kustomize));
-    let Some(prefix) = overlay.map(|overlay| overlay.path.prefix()) else { return false };
-    let below = files.paths().filter_map(|path| path.strip_prefix(&prefix)).map(split);
-    let mut kustomizations =
-        below.filter(|(_, name)| object::is_kustomization_name(name)).peekable();
-    kustomizations.peek().is_some() && kustomizations.all(|(directory, _)| !directory.is_empty())
-}
-
 /// Whether a kustomization above an overlay has it only as a comment, which is how people turn one off.
 fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
     let overlay = target.as_directory().filter(|own| own.render == Some(Renderer::Kustomize));
@@ -350,83 +284,6 @@ fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
             .filter_map(|line| line.trim().strip_prefix('#')?.trim().strip_prefix("- "));
         items.any(|item| resolve(above, item).as_deref() == Some(directory))
     })
-}
-
-/// A root whose files all move to others is still the same cluster. As several targets, its objects would
-/// seem to go and come. Without them, the edits are shown as text, and count as not understood.
-fn drop_moved_entry_points(after: &mut Config, before: &mut Config, differences: &[Difference]) {
-    let names_below = |directory: &TargetPath, is_wanted: fn(&Difference) -> bool| {
-        let prefix = directory.prefix();
-        let files =
-            differences.iter().filter(|file| is_wanted(file) && file.path.starts_with(&prefix));
-        BTreeSet::from_iter(files.map(|file| split(&file.path).1))
-    };
-    let mut moved = Vec::new();
-    for old in entry_points(before).filter(|old| entry_points(after).all(|kept| kept != *old)) {
-        let left = names_below(old, |file| file.after.is_none());
-        let mut arrived = names_below(old, |file| file.before.is_none());
-        let mut involved = vec![old.clone()];
-        for new in entry_points(after) {
-            let added = names_below(new, |file| file.before.is_none());
-            if environment_in(old.as_str()) == environment_in(new.as_str())
-                && !added.is_disjoint(&left)
-            {
-                arrived.extend(added);
-                involved.push(new.clone());
-            }
-        }
-        if involved.len() > 1 && left.is_subset(&arrived) {
-            moved.append(&mut involved);
-        }
-    }
-    let is_moved =
-        |path: &TargetPath| moved.iter().any(|root| is_within(path.as_str(), root.as_str()));
-    for config in [before, after] {
-        retain_targets(config, |target| {
-            target.as_directory().is_none_or(|directory| !is_moved(&directory.path))
-        });
-    }
-}
-
-/// The new paths of the files that keep their content and their directory.
-fn renamed_in_place(differences: &[Difference]) -> Vec<&str> {
-    let deleted = differences.iter().filter(|file| file.after.is_none());
-    let deleted = BTreeSet::from_iter(
-        deleted.filter_map(|file| Some((split(&file.path).0, file.before.as_ref()?.id.as_ref()?))),
-    );
-    let added = differences.iter().filter(|file| file.before.is_none());
-    let renamed = added.filter_map(|file| {
-        let content = file.after.as_ref()?.id.as_ref()?;
-        deleted.contains(&(split(&file.path).0, content)).then_some(file.path.as_str())
-    });
-    renamed.collect()
-}
-
-/// Adds the targets from before the change that had one of the `orphans`, and are gone.
-fn add_removed_targets(config: &mut Config, before: Config, orphans: &[String]) {
-    for (environment, name, target) in before.all_targets() {
-        let folder = target.source_folder().map(|folder| folder.prefix()).unwrap_or_default();
-        let has_lost_file =
-            orphans.iter().any(|path| is_within(path, folder.trim_end_matches('/')));
-        if !has_lost_file || config.all_targets().any(|(.., other)| is_same_target(target, other)) {
-            continue;
-        }
-        let name = unique_name(name.as_str(), |name| {
-            config.all_targets().any(|(_, taken, _)| taken == name)
-        });
-        let targets = &mut config.environments.entry(environment.clone()).or_default().targets;
-        targets.extend(name.map(|name| (name, target.clone())));
-    }
-    config.gitops.helm_secrets |= before.gitops.helm_secrets;
-    config.gitops.allow.extend(before.gitops.allow);
-    config.gitops.repositories.extend(before.gitops.repositories);
-}
-
-fn is_same_target(one: &Target, other: &Target) -> bool {
-    let variant = |target: &Target| {
-        target.as_directory().map(|folder| (folder.helm.values.clone(), folder.destination.clone()))
-    };
-    one.source_folder() == other.source_folder() && variant(one) == variant(other)
 }
 
 /// Whether a changed file is code of a module or in the root, or code may name it or a directory above it.
@@ -446,7 +303,12 @@ fn concerns_modules(changed: &[String], files: &RepositoryFiles) -> bool {
 
 /// Finding the inputs of modules means parsing all their code, which a change of manifests alone
 /// should not wait for.
-fn drop_untouched_modules(config: &mut Config, changed: &[String]) {
+fn drop_untouched_modules(config: &mut Config, changed: &[String], files: &RepositoryFiles) {
+    // A module in the root has every file below it, which is no sign that it reads them.
+    retain_targets(config, |target| {
+        target.as_module().is_none_or(|module| !module.path.is_project())
+            || concerns_modules(changed, files)
+    });
     let is_in_module = |path: &String| {
         let mut modules = config.all_targets().filter_map(|(.., target)| target.as_module());
         modules.any(|module| path.starts_with(&module.path.prefix()))
@@ -459,18 +321,8 @@ fn drop_untouched_modules(config: &mut Config, changed: &[String]) {
     }
 }
 
-fn retain_targets(config: &mut Config, is_kept: impl Fn(&Target) -> bool) {
+pub(super) fn retain_targets(config: &mut Config, is_kept: impl Fn(&Target) -> bool) {
     for environment in config.environments.values_mut() {
         environment.targets.retain(|_, target| is_kept(target));
     }
-}
-
-/// The path of a target that Flux or Argo CD starts from.
-fn entry_point(target: &Target) -> Option<&TargetPath> {
-    let directory = target.as_directory()?;
-    directory.render?.is_controller().then_some(&directory.path)
-}
-
-fn entry_points(config: &Config) -> impl Iterator<Item = &TargetPath> {
-    config.all_targets().filter_map(|(.., target)| entry_point(target))
 }

@@ -262,3 +262,20 @@ fn a_set_for_another_repository_is_not_blamed() {
     let text = review(&team, "sed -i s/uploads/pictures/ apps/db/claim.yaml");
     assert!(text.starts_with("DATA-LOSS") && !text.contains("tenants"), "{text}");
 }
+
+#[test]
+fn applications_of_remote_charts_may_be_applied_one_by_one() {
+    let package = application("chart: db, targetRevision: 1.0.0");
+    let team = without_project(&[("db/app.yaml", &package)]);
+    for (edit, is_broken) in [
+        ("echo 'apiVersion: kind: metadata:' >db/notes.yaml", false),
+        ("mkdir all; mv db/app.yaml all/db.yaml", false),
+        ("echo 'a: b: c' >>db/app.yaml", true),
+    ] {
+        team.ok("git checkout -q .; git clean -qfd");
+        let (code, text) =
+            team.run(&with_programs(&format!("{edit}; cs -q diff --fail-on outage")));
+        assert_eq!(text.contains("BROKEN"), is_broken, "{edit}: {text}");
+        assert!(code != 0 && !text.contains("to destroy"), "{edit}: {text}");
+    }
+}
