@@ -448,6 +448,11 @@ fn a_pattern_serves_its_prefix_only_where_it_is_read_as_one() {
         folder([custom("networking.k8s.io/v1", "Ingress", json!({"rules": rules("/api")}))]);
     let rewrite = json!({"nginx.ingress.kubernetes.io/rewrite-target": "/$2"});
     let rewriting = plain.clone().live(ingress, "/metadata/annotations", rewrite);
+    for pattern in ["/()(.*)", "/(.*)", "/?(.*)"] {
+        let trial = rewriting.clone().live(ingress, "/spec/rules", rules(pattern));
+        let outcome = trial.update(ingress, "/spec/rules", rules("/")).run();
+        assert!(outcome.of(ingress).flags.is_empty(), "{pattern}");
+    }
     for (trial, is_lost) in [(plain, true), (rewriting, false)] {
         let outcome = trial.update(ingress, "/spec/rules", rules("/api(/|$)(.*)")).run();
         let mut reasons = outcome.of(ingress).reasons.iter();

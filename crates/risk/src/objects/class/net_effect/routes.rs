@@ -15,8 +15,8 @@ use crate::rules::quote;
 
 const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
 
-/// With this end, a path of ingress-nginx matches what a prefix does, and captures the rest for a rewrite.
-const CAPTURING_END: &str = "(/|$)(.*)";
+/// With one of these ends, a path of ingress-nginx matches what a prefix does, and captures the rest for a rewrite.
+const CAPTURING_ENDS: [&str; 4] = ["(/|$)(.*)", "/?(.*)", "()(.*)", "(.*)"];
 
 /// More combinations of parent, host and match than the API allows in one route.
 const MAX_ENTRANCES: usize = 20_000;
@@ -194,12 +194,12 @@ impl Routes {
             let other = members(backend, "").filter(|(key, _)| *key != "service");
             let mut treatment: String = other.map(|(_, value)| value.to_string()).collect();
             let mut start = text(path, "/path");
-            if let Some(prefix) = start.strip_suffix(CAPTURING_END)
+            if let Some((prefix, end)) = split_capturing_end(start)
                 && text(path, "/pathType") == "ImplementationSpecific"
                 && !annotation(ingress, "nginx.ingress.kubernetes.io/rewrite-target").is_empty()
             {
                 start = prefix;
-                treatment.push_str(CAPTURING_END);
+                treatment.push_str(end);
             }
             let entrance = Entrance {
                 parent: ingress_class(ingress).to_owned(),
@@ -224,6 +224,13 @@ impl Routes {
         }
         table
     }
+}
+
+/// Only the first end stops at a slash, as a prefix does. The others equal a prefix only in the root.
+fn split_capturing_end(path: &str) -> Option<(&str, &'static str)> {
+    let (prefix, end) =
+        CAPTURING_ENDS.into_iter().find_map(|end| Some((path.strip_suffix(end)?, end)))?;
+    (CAPTURING_ENDS.first() == Some(&end) || matches!(prefix, "" | "/")).then_some((prefix, end))
 }
 
 pub(in crate::objects) fn ingress_class(ingress: &Value) -> &str {

@@ -9,7 +9,11 @@ use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::rules::references::type_name;
 
 /// The old and the new name of groups whose objects store no data.
-const RENAMED_GROUPS: [(&str, &str); 1] = [("traefik.containo.us", "traefik.io")];
+const RENAMED_GROUPS: [(&str, &str); 3] = [
+    ("extensions", "apps"),
+    ("extensions", "networking.k8s.io"),
+    ("traefik.containo.us", "traefik.io"),
+];
 
 const RULE: &str = "plan.other-group";
 const ROUTE_DELETED: &str = "ingressroute.delete";
@@ -32,18 +36,23 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         return out.add(class_of_deletion, POSSIBLE, RULE, says);
     }
     out.withdraw(&DELETION_RULES, &[]);
-    let says = format!("{moves}, which the installed controller has to serve");
+    let says = format!("{moves}, which the cluster has to serve");
     out.add(class_of_deletion.min(DISRUPTIVE), POSSIBLE, RULE, says);
     out.leave_to_people();
 }
 
 fn find_successor<'a>(context: &RuleContext<'a>) -> Option<&'a ChangeView<'a>> {
     let own = &context.case.id;
-    let (_, group) = RENAMED_GROUPS.into_iter().find(|(old, _)| *old == own.group)?;
-    if context.verb != ChangeKind::Delete || context.case.rules.has_own_entry(&type_name(own)) {
+    let is_renamed = RENAMED_GROUPS.iter().any(|(old, _)| *old == own.group);
+    if !is_renamed
+        || context.verb != ChangeKind::Delete
+        || context.case.rules.has_own_entry(&type_name(own))
+    {
         return None;
     }
     let created = context.plan().creations(context.kind());
-    let namesakes = created.filter(|new| new.id.group == group && new.id.name == own.name);
+    let namesakes = created.filter(|new| {
+        RENAMED_GROUPS.contains(&(&own.group, &new.id.group)) && new.id.name == own.name
+    });
     namesakes.min_by_key(|new| (new.id.namespace != own.namespace, &new.id.namespace))
 }

@@ -60,16 +60,24 @@ impl AddedPermissions {
     }
 }
 
-fn describe(group: &str, resource: &str, verb: &str, name: Option<&str>) -> String {
+fn describe(held: &[Value], group: &str, resource: &str, verb: &str, name: Option<&str>) -> String {
+    let is_held_in_other_group = held.iter().any(|rule| {
+        strings(rule, "/apiGroups").any(|other| allows(rule, other, resource, verb, name))
+            && strings(rule, "/resources").any(|named| named == resource)
+    });
     let verb = if verb == "*" { "do anything with" } else { quote::name(verb) };
     let permission = match (group, resource) {
         ("*", "*") => format!("{verb} all resources"),
         ("", "*") => format!("{verb} all resources of the core API"),
         (group, "*") => format!("{verb} all resources of {}", quote::name(group)),
+        ("", resource) if is_held_in_other_group => {
+            format!("{verb} {} of the core API", quote::name(resource))
+        }
         // The resources of an operator can have the names of others, such as `services`.
         (group, resource)
             if (group.contains('.') && !group.ends_with(".k8s.io"))
-                || SECOND_GROUPS.contains(&group) =>
+                || SECOND_GROUPS.contains(&group)
+                || is_held_in_other_group =>
         {
             format!("{verb} {} of {}", quote::name(resource), quote::name(group))
         }
@@ -121,7 +129,7 @@ pub(in crate::objects::class) fn added_permissions(
                         if before.iter().any(|old| allows(old, group, resource, verb, *name)) {
                             continue;
                         }
-                        let says = || describe(group, resource, verb, *name);
+                        let says = || describe(before, group, resource, verb, *name);
                         let is_takeover = gains_takeover(before, group, resource, verb, *name);
                         let is_one_secret =
                             reads_secrets(group, resource, verb) && name.is_some_and(is_known_name);
@@ -274,6 +282,17 @@ fn escalates(group: &str, resource: &str, verb: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_permission_that_moves_to_another_group_names_the_group() {
+        let rules =
+            |group| [json!({"apiGroups": [group], "resources": ["jobs"], "verbs": ["get"]})];
+        assert_eq!(
+            added_permissions(&rules(""), &rules("batch")).first.unwrap(),
+            "get jobs of batch"
+        );
+        assert_eq!(added_permissions(&[], &rules("batch")).first.unwrap(), "get jobs");
+    }
 
     #[test]
     fn a_wildcard_escalates_like_the_subresources_it_includes() {
