@@ -90,7 +90,9 @@ impl FileKind {
         {
             Self::Deployed
         } else if has_word(SCRIPTS, extension) || matches!(name.as_str(), "makefile" | "justfile") {
-            let deploys = files.text(path).is_none_or(|text| text.lines().any(is_deploy_command));
+            // A script may deploy through a variable, or through a program that is not known here.
+            let deploys = name.contains("deploy")
+                || files.text(path).is_none_or(|text| text.lines().any(is_deploy_command));
             if deploys { Self::Deployed } else { Self::Script }
         } else if is_data {
             Self::Data
