@@ -1,12 +1,12 @@
 //! In generated repositories, a review shows every edit, invents nothing, names nothing unrelated, and
-//! covers the whole change in its first line. Git and Kustomize say what is true.
+//! covers the whole change in its first line. Git, Kustomize and Helm say what is true.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::{Limits, read};
 use proptest::prelude::*;
 use proptest::sample::subsequence;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::diff::{CLAIM, FLUX, with_programs, without_project};
 use crate::team::requests::team::Team;
@@ -15,11 +15,15 @@ const ENVIRONMENTS: [&str; 3] = ["dev", "prod", "staging"];
 const APPLICATIONS: [&str; 3] = ["basket", "catalog", "mailer"];
 /// An application that cannot be built, and that no edit reaches.
 const BROKEN: &str = "legacy";
+/// A chart that Flux installs, if the repository has Flux.
+const CHART: &str = "search";
+const TEMPLATE: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: search}\n\
+    data:\n  size: {{ .Values.size }}\n  language: english\n";
 
 #[derive(Clone, Debug)]
 struct Overlay {
     applications: Vec<&'static str>,
-    /// Whether it overrides the image tags of its bases.
+    /// Whether it overrides the image tags of its bases, and the default value of the chart.
     pins_images: bool,
 }
 
@@ -32,6 +36,10 @@ enum Edit {
     RenameClaim(&'static str),
     /// Of a manifest that nothing deploys.
     Sample,
+    ChartDefault,
+    ChartTemplate,
+    /// Of a value that no template reads.
+    UnusedValue,
 }
 
 #[derive(Clone, Debug)]
@@ -48,8 +56,30 @@ fn repositories() -> impl Strategy<Value = Repository> {
         [Edit::Image(name), Edit::Setting(name), Edit::Comment(name), Edit::RenameClaim(name)]
     });
     let edits = subsequence([of_applications.as_flattened(), &[Edit::Sample]].concat(), 1..=4);
-    (any::<bool>(), prop::array::uniform3(overlay), edits)
-        .prop_map(|(has_flux, overlays, edits)| Repository { has_flux, overlays, edits })
+    let chart_edits =
+        subsequence(vec![Edit::ChartDefault, Edit::ChartTemplate, Edit::UnusedValue], 0..=3);
+    (any::<bool>(), prop::array::uniform3(overlay), edits, chart_edits).prop_map(
+        |(has_flux, overlays, mut edits, chart_edits)| {
+            if has_flux {
+                edits.extend(chart_edits);
+            }
+            Repository { has_flux, overlays, edits }
+        },
+    )
+}
+
+impl Overlay {
+    fn chart_values(&self) -> Value {
+        if self.pins_images { json!({"size": "pinned"}) } else { json!({}) }
+    }
+
+    fn release(&self) -> Value {
+        let source = json!({"kind": "GitRepository", "name": "flux-system"});
+        let chart = json!({"chart": format!("charts/{CHART}"), "reconcileStrategy": "Revision", "sourceRef": source});
+        json!({"apiVersion": "helm.toolkit.fluxcd.io/v2", "kind": "HelmRelease",
+            "metadata": {"name": CHART, "namespace": "shop"},
+            "spec": {"chart": {"spec": chart}, "values": self.chart_values()}})
+    }
 }
 
 impl Repository {
@@ -88,9 +118,20 @@ impl Repository {
             if self.has_flux {
                 let application = FLUX.replace("./app", &format!("./overlays/{environment}"));
                 files.insert(format!("clusters/{environment}/apps.yaml"), application);
+                files.insert(
+                    format!("clusters/{environment}/release.yaml"),
+                    overlay.release().to_string(),
+                );
             }
         }
         if self.has_flux {
+            for (name, text) in [
+                ("Chart.yaml", "apiVersion: v2\nname: search\nversion: 1.0.0\n"),
+                ("values.yaml", "size: small\ncolour: green\n"),
+                ("templates/settings.yaml", TEMPLATE),
+            ] {
+                files.insert(format!("charts/{CHART}/{name}"), text.to_owned());
+            }
             let application =
                 FLUX.replace("name: app", &format!("name: {BROKEN}")).replace("./app", "./old");
             files.insert("clusters/prod/old.yaml".to_owned(), application);
@@ -117,17 +158,29 @@ impl Edit {
             Self::RenameClaim(name) => {
                 (format!("apps/{name}/claim.yaml"), "uploads", word.to_owned())
             }
+            Self::ChartDefault => (format!("charts/{CHART}/values.yaml"), "small", word.to_owned()),
+            Self::UnusedValue => (format!("charts/{CHART}/values.yaml"), "green", word.to_owned()),
+            Self::ChartTemplate => {
+                (format!("charts/{CHART}/templates/settings.yaml"), "english", word.to_owned())
+            }
             Self::Sample => ("samples/claim.yaml".to_owned(), "uploads", word.to_owned()),
         };
         team.write(&path, &team.read(&path).replace(old, &new));
     }
 }
 
-/// What Kustomize builds, by environment and `Kind/namespace/name`.
-fn build(team: &Team) -> BTreeMap<(String, String), Value> {
+/// What Kustomize and Helm build, by environment and `Kind/namespace/name`.
+fn build(team: &Team, repository: &Repository) -> BTreeMap<(String, String), Value> {
     let mut objects = BTreeMap::new();
-    for environment in ENVIRONMENTS {
-        let text = team.ok(&with_programs(&format!("kubectl kustomize overlays/{environment}")));
+    for (environment, overlay) in ENVIRONMENTS.into_iter().zip(&repository.overlays) {
+        let mut text =
+            team.ok(&with_programs(&format!("kubectl kustomize overlays/{environment}")));
+        if repository.has_flux {
+            let values = overlay.chart_values();
+            text += &team.ok(&with_programs(&format!(
+                "echo '{values}' | helm template charts/{CHART} -f -"
+            )));
+        }
         for document in read::documents(&text, &Limits::default()).unwrap() {
             let [kind, name] = ["/kind", "/metadata/name"]
                 .map(|at| document.value.pointer(at).unwrap().as_str().unwrap());
@@ -165,12 +218,12 @@ proptest! {
     fn a_review_is_true_and_complete(repository in repositories()) {
         let files = repository.files();
         let team = without_project(&Vec::from_iter(files.iter().map(|(path, text)| (path.as_str(), text.as_str()))));
-        let before = build(&team);
+        let before = build(&team, &repository);
         let words = Vec::from_iter((0..repository.edits.len()).map(|number| format!("v2{number}9")));
         for (edit, word) in repository.edits.iter().zip(&words) {
             edit.apply(&team, word);
         }
-        let after = build(&team);
+        let after = build(&team, &repository);
         let keys = before.keys().chain(after.keys());
         let changed: BTreeSet<_> = keys.filter(|key| before.get(*key) != after.get(*key)).cloned().collect();
         let edited = team.ok("git diff --name-only");
@@ -186,7 +239,7 @@ proptest! {
             prop_assert!(files.contains_key(word), "{word}\n{review}");
         }
         // Nothing unrelated is named.
-        for name in APPLICATIONS.iter().chain(&[BROKEN]) {
+        for name in APPLICATIONS.iter().chain(&[BROKEN, CHART]) {
             prop_assert_eq!(review.contains(name), edited.contains(name), "{}\n{}", name, review);
         }
         // The first line has the worst effect, and all environments.
