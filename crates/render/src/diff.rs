@@ -6,6 +6,7 @@ use std::thread;
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::ONLY_BEFORE;
+use countersign_manifest::document::effect::{PlanWarning, PlanWarningCause};
 use countersign_project::config::Config;
 use countersign_project::git::{Difference, EntryKind, ObjectId};
 
@@ -247,11 +248,14 @@ impl Builds {
         if folder.job.has_deployer {
             engine.check_releases(&old_sources, &new_sources, &mut diff.report)?;
             if diff.failure.is_none()
+                && diff.differences().next().is_some()
                 && let Some(lookup) = engine.find_lookup(&new_sources)?
             {
-                diff.report.caveats.push(format!(
-                    "Not compared: the values that {lookup} gets from the cluster. They may replace those that are shown."
-                ));
+                diff.report.warnings.push(PlanWarning {
+                    cause: PlanWarningCause::ChartLookup,
+                    subject: String::new(),
+                    message: format!("the values that {lookup} gets from the cluster are not compared, and may replace those that are shown"),
+                });
             }
         }
         // A side that lacks the folder is bound to all of it. Only the other side tells what is deployed.

@@ -53,19 +53,7 @@ impl GivenObjects {
             return Err("this is a kustomization; compare what `kustomize build` prints".to_owned());
         }
         bookkeeping::remove_all(&mut value);
-        let salt = object::holds_secret_values(&value).then_some(self.salt.as_str());
-        if let Some((salt, members)) = salt.zip(value.as_object_mut()) {
-            members.insert(SALT.to_owned(), salt.into());
-        }
-        let key_digests = salt.map(|salt| key_digests(&value, salt));
-        make_plannable(&mut value);
-        if let Some(members) = value.as_object_mut() {
-            members.remove(SALT);
-        }
-        let annotations = value.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
-        if let Some((annotations, digests)) = annotations.zip(key_digests) {
-            annotations.insert(secrets::KEY_DIGESTS.to_owned(), digests.into());
-        }
+        hide_values(&mut value, &self.salt);
         let resource = objects::resource_of(&value, 0).map_err(
             |_| "this is no Kubernetes object: it lacks `apiVersion`, `kind` or `metadata.name`",
         )?;
@@ -95,6 +83,23 @@ impl GivenObjects {
     }
 }
 
+/// Replaces the values of a Secret by salted digests.
+fn hide_values(value: &mut Value, salt: &str) {
+    let salt = object::holds_secret_values(value).then_some(salt);
+    if let Some((salt, members)) = salt.zip(value.as_object_mut()) {
+        members.insert(SALT.to_owned(), salt.into());
+    }
+    let key_digests = salt.map(|salt| key_digests(value, salt));
+    make_plannable(value);
+    if let Some(members) = value.as_object_mut() {
+        members.remove(SALT);
+    }
+    let annotations = value.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut);
+    if let Some((annotations, digests)) = annotations.zip(key_digests) {
+        annotations.insert(secrets::KEY_DIGESTS.to_owned(), digests.into());
+    }
+}
+
 /// The value of [`secrets::KEY_DIGESTS`], from which a review names the keys that change.
 fn key_digests(secret: &Value, salt: &str) -> String {
     let mut entries = Vec::new();
@@ -111,13 +116,13 @@ fn key_digests(secret: &Value, salt: &str) -> String {
 ///
 /// # Errors
 /// The file is no YAML.
-pub fn without_secret_values(bytes: &[u8]) -> Result<String, Problem> {
+pub fn without_secret_values(bytes: &[u8], salt: &str) -> Result<String, Problem> {
     let documents =
         read::documents(text::utf8(bytes)?, &Limits::default()).map_err(first_problem)?;
     let mut stream = String::new();
     for document in documents.into_iter().filter(|document| !document.value.is_null()) {
         for mut item in object::into_list_items(document.value).unwrap_or_else(|one| vec![one]) {
-            make_plannable(&mut item);
+            hide_values(&mut item, salt);
             stream.push_str(&format!("---\n{}", emit::document(&item)));
         }
     }

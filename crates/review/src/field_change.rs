@@ -13,6 +13,22 @@ use countersign_plan::diff::{self, Aspect, Difference, Segment};
 use countersign_project::secrets::text::abbreviate_masks;
 use serde_json::Value;
 
+/// The fields of images, commands, permissions, ports and storage.
+pub(super) const ESSENTIAL_FIELDS: [&str; 12] = [
+    "args",
+    "command",
+    "image",
+    "images",
+    "port",
+    "ports",
+    "rules",
+    "storage",
+    "subjects",
+    "targetPort",
+    "volumeMounts",
+    "volumes",
+];
+
 /// Stands for a value that the target decides during the apply.
 const UNKNOWN: &str = "(known after apply)";
 /// A list or map that is longer than this on one line is shown as YAML.
@@ -65,21 +81,7 @@ impl FieldView {
 
     /// Whether it is about an image, a command, a permission, a port or storage. Those are never folded.
     pub(super) fn is_essential(&self) -> bool {
-        const NAMES: [&str; 12] = [
-            "args",
-            "command",
-            "image",
-            "images",
-            "port",
-            "ports",
-            "rules",
-            "storage",
-            "subjects",
-            "targetPort",
-            "volumeMounts",
-            "volumes",
-        ];
-        self.path.segments().any(|name| NAMES.contains(&name.as_str()))
+        self.path.segments().any(|name| ESSENTIAL_FIELDS.contains(&name.as_str()))
     }
 
     /// Whether it is an annotation that makes pods restart for a change of another object.

@@ -77,3 +77,19 @@ fn a_generated_secret_names_its_keys() {
     let text = review(&team, "sed -i s/first/third/ app/login.env");
     assert!(text.contains("may change: ALPHA, BETA") && !text.contains("Zq"), "{text}");
 }
+
+#[test]
+fn a_comment_has_no_new_value_that_a_template_hashes() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\nstringData: {a: {{ .Values.word | toString | sha256sum }} }\n";
+    let team = without_project(&[
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "size: small\n"),
+        ("web/templates/a.yaml", secret),
+        ("web/templates/b.yaml", &config_map("b").replace("one", "'{{ .Values.size }}'")),
+        ("web/templates/c.yaml", &config_map("c")),
+    ]);
+    team.write("web/values.yaml", "size: large\nword: zebra\n");
+    let text =
+        team.ok(&with_programs("sed -i s/one/two/ web/templates/c.yaml; cs -q diff -o markdown"));
+    assert!(text.contains("large") && !text.contains("zebra"), "{text}");
+}

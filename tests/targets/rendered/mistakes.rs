@@ -102,3 +102,51 @@ fn a_duplicate_key_in_a_secret_passes_no_threshold() {
     );
     assert!(!text.contains("Zq81"), "{text}");
 }
+
+#[test]
+fn a_refused_release_leaves_the_effects_of_another_application() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: web")),
+        ("root/other.yaml", &application("path: other").replace("name: app", "name: other")),
+        ("other/web.yaml", WEB),
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "tag: one\n"),
+        ("web/values.schema.json", r#"{"properties": {"tag": {"type": "string"}}}"#),
+        ("web/templates/a.yaml", &config_map("a")),
+    ]);
+    let text = review(&team, "echo 'tag: 2' >web/values.yaml; sed -i s/1.0/1.1/ other/web.yaml");
+    assert!(text.starts_with("WILL NOT APPLY") && text.contains("restart"), "{text}");
+}
+
+#[test]
+fn an_immutable_secret_takes_a_new_label_and_no_new_value() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a, labels: {team: red}}\nimmutable: true\nstringData: {a: Zq81first}\n";
+    let files = [
+        ("app/a.yaml", secret),
+        ("app/kustomization.yaml", "resources: [a.yaml]\nnamePrefix: x-\n"),
+        ("root/app.yaml", &application("path: app")),
+    ];
+    for count in 1..=files.len() {
+        let team = without_project(&files[..count]);
+        for (edit, is_refused) in [("s/red/blue/", false), ("s/first/second/", true)] {
+            let text = review(&team, &format!("sed -i {edit} app/a.yaml"));
+            assert_eq!(text.starts_with("WILL NOT APPLY"), is_refused, "{count}: {text}");
+            assert!(!text.contains("countersign.invalid") && !text.contains("Zq81"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn an_immutable_field_is_denied_once() {
+    let team = without_project(&[("app/web.yaml", WEB)]);
+    let text = review(&team, "sed -i 's/app: web/app: shop/g' app/web.yaml");
+    assert!(text.contains("immutable") && text.matches("DENIED").count() == 1, "{text}");
+}
+
+#[test]
+fn a_workload_that_leaves_a_removed_api_group_is_no_outage() {
+    let team = without_project(&[("app/web.yaml", &WEB.replace("apps/v1", "extensions/v1beta1"))]);
+    team.write("app/web.yaml", WEB);
+    let text = review(&team, "true");
+    assert!(text.contains("moves to the API group apps") && !text.contains("OUTAGE"), "{text}");
+}

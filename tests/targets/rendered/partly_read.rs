@@ -263,7 +263,9 @@ fn a_new_key_that_the_chart_does_not_use_is_a_warning() {
     ];
     for files in [chart.to_vec(), [&chart[..], &[("clusters/prod/web.yaml", RELEASE)]].concat()] {
         let team = without_project(&files);
-        assert_eq!(warnings(&diff(&team, "sed -i s/small/large/ chart/values.yaml")), "[]");
+        let edit =
+            "sed -i s/small/large/ chart/values.yaml; sed -i s/1.0.0/1.0.1/ chart/Chart.yaml";
+        assert_eq!(warnings(&diff(&team, edit)), "[]");
         // No object changes, so there is no plan that could have the warning.
         let said =
             diff(&team, "save; echo '  sise: huge' >> chart/values.yaml")["warnings"].to_string();
@@ -312,7 +314,7 @@ fn a_value_that_is_looked_up_is_not_compared() {
         ("chart/templates/a.yaml", &SIZE.replace(".Values", lookup)),
     ]);
     let edit = "sed -i s/small/large/ chart/values.yaml; cs -q diff";
-    team.says(&with_programs(edit), 0, "Not compared: the values that `lookup`");
+    team.says(&with_programs(edit), 0, "WARNING by policy chart_lookup");
 }
 
 #[test]
@@ -336,7 +338,7 @@ fn flux_waits_for_a_new_version_of_a_chart_in_git() {
         ("chart/templates/a.yaml", SIZE),
     ]);
     let waits = |edit: &str| {
-        team.ok(&with_programs(&format!("{edit}; cs -q diff"))).contains("An installed release")
+        team.ok(&with_programs(&format!("{edit}; cs -q diff"))).contains("unreleased_chart")
     };
     assert!(waits("sed -i s/small/large/ chart/values.yaml"));
     assert!(!waits("sed -i s/1.0.0/1.0.1/ chart/Chart.yaml"));

@@ -183,3 +183,12 @@ fn a_likely_mistake_is_a_warning_where_nothing_shows_a_new_refusal() {
         assert!(found.iter().any(|warning| warning.contains(phrase)), "{phrase}: {found:#?}");
     }
 }
+
+#[test]
+fn a_release_whose_templates_failed_before_is_reported_when_it_is_edited() {
+    let template = r#"{{ if gt (int .Values.days) 365 }}{{ fail "at most a year" }}{{ end }}"#;
+    let team = with_release(&[("chart/templates/check.yaml", template)]);
+    let edit = |days: u32| format!("sed -i s/400/{days}/ clusters/prod/vault.yaml");
+    assert_one_warning(&team, &edit(500), "refused_values", "with or without the change");
+    assert_eq!(warnings(&team, &edit(300), "refused_values"), [""; 0]);
+}

@@ -27,7 +27,7 @@ impl Drafter<'_> {
             let path = format!("{}{}", folder.prefix(), file.path);
             if self.rewritten.contains(&path) {
                 draft.refuse(&format!(
-                    "{path} has new values of a Secret in clear text; this review shows digests in their place."
+                    "{path} has new values of a Secret in clear text; this review hides them, and the comments of that file."
                 ));
             }
         }

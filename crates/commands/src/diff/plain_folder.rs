@@ -6,7 +6,7 @@ use countersign_change::request::{
     ChangeSet, ChangedFile, ReadState, RequestError, deployers, owners,
 };
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::ResourceId;
+use countersign_core::document::ids::{Digest, ResourceId};
 use countersign_manifest::document::json::list;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::kustomization::split;
@@ -147,9 +147,11 @@ fn plannable(file: &ChangedFile) -> Result<ChangedFile, WorkflowError> {
         if let Some(duplicate) = read::find_duplicate_key(&new_text, &Limits::default()) {
             return Err(unreadable(duplicate.to_string()));
         }
+        // With this salt, a guess of one value can be tested only together with all the others.
+        let salt = Digest::of(texts(&file).collect::<String>().as_bytes()).to_string();
         for bytes in file.before.iter_mut().chain(&mut file.after) {
-            let text =
-                without_secret_values(bytes).map_err(|problem| unreadable(problem.to_string()))?;
+            let text = without_secret_values(bytes, &salt)
+                .map_err(|problem| unreadable(problem.to_string()))?;
             *bytes = text.into_bytes();
         }
     }

@@ -393,7 +393,6 @@ fn plan_folder(
     })?;
     let plan = schema::record_apply_errors(plan, folder.origin, replace)?;
     let mut planned = Planned::new(plan, notes, input_digest(edits), rules);
-    planned.notes.extend_from_slice(&folder.origin.report.caveats);
     if folder.settings.render.is_none() {
         match kustomize::check_lists(edits, folder.settings, folder.read) {
             Ok(notes) => planned.notes.extend(notes),

@@ -71,8 +71,12 @@ pub struct PlanWarning {
 pub enum PlanWarningCause {
     /// A chart ignores a value.
     UnusedValue,
-    /// The schema of a chart refuses the values of an edited release, as it did before.
+    /// Helm refuses an edited release, as it did before.
     RefusedValues,
     /// An object does not fit a schema that the cluster probably has.
     SchemaMismatch,
+    /// A chart reads values from the cluster, which a build does not have.
+    ChartLookup,
+    /// Flux ignores the edit of a chart until its version changes.
+    UnreleasedChart,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use countersign_manifest::document::effect::{Change, ComparedSecret, Effect};
+use countersign_manifest::document::effect::{Change, ComparedSecret};
 use countersign_manifest::document::operation::is_secret_kind;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_risk::objects::object_fields::annotation;
@@ -48,12 +48,19 @@ pub fn may_differ(before: &Value, after: &Value) -> bool {
 }
 
 /// What the builds of a plan have found about the values of a changed Secret.
-pub fn comparison<'e>(effect: &'e Effect, change: &Change) -> Option<&'e ComparedSecret> {
+pub fn comparison<'e>(
+    compared: &'e [ComparedSecret],
+    change: &Change,
+) -> Option<&'e ComparedSecret> {
     let [before, after] = [&change.before, &change.after].map(|side| annotation(side, DIGEST));
-    let mut compared = effect.compared_secrets.iter();
-    compared.find(|secret| {
+    compared.iter().find(|secret| {
         secret.before == before && secret.after == after && has_hidden_values(&change.after)
     })
+}
+
+/// Whether both versions have [`KEY_DIGESTS`].
+pub fn have_key_digests(change: &Change) -> bool {
+    [&change.before, &change.after].iter().all(|side| !annotation(side, KEY_DIGESTS).is_empty())
 }
 
 /// The keys that both versions have.

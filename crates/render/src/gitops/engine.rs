@@ -230,7 +230,7 @@ impl Engine {
             return Failure::new(reason);
         }
         let blame = if error.is_refusal() { Blame::Program } else { Blame::Unknown };
-        Failure { blame, ..Failure::new(format!("{} cannot build it", tool.name())).because(error) }
+        Failure { blame, ..Failure::new(tool.failure_reason()).because(error) }
     }
 }
 

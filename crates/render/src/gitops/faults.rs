@@ -15,6 +15,7 @@ use super::failure::{Blame, Failure};
 use super::helm::SharedValues;
 use super::inputs::Inputs;
 use super::manifests::Layout;
+use super::program::Tool;
 use super::tree::{Tree, join, locate};
 use super::value::{Fields, UNKNOWN};
 use crate::schema::is_placeholder;
@@ -43,6 +44,7 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
         }));
         report.faults.extend(new_refusals(&application, before, &node.inputs));
         report.faults.extend(emptied_kustomizations(&application, before, &node.inputs));
+        report.warnings.extend(before.and_then(|before| still_failing_release(node, before)));
         report.has_gaps |= !node.inputs.gaps.is_empty();
     }
     let forced =
@@ -81,7 +83,7 @@ pub(super) fn undecrypted_secrets(old: &Layout<'_>, new: &Layout<'_>) -> Vec<Bui
 
 /// Says so if the chart of a HelmRelease is edited in a way that Flux ignores.
 /// Source: Flux documentation, "Helm Charts", "Reconcile strategy".
-pub(super) fn unreleased_chart(node: &Node, before: &Tree, after: &Tree) -> Option<String> {
+pub(super) fn unreleased_chart(node: &Node, before: &Tree, after: &Tree) -> Option<PlanWarning> {
     let chart = node.application.spec().at("chart/spec");
     if chart.text("sourceRef/kind") != "GitRepository"
         || chart.text("reconcileStrategy") == "Revision"
@@ -90,10 +92,36 @@ pub(super) fn unreleased_chart(node: &Node, before: &Tree, after: &Tree) -> Opti
     }
     let directory = locate("", chart.text("chart")).ok()?;
     let is_edited = |name: &str| !before.is_same_at(&join(&directory, name), after);
-    ((is_edited("templates") || is_edited("values.yaml")) && !is_edited("Chart.yaml")).then(|| {
-        format!(
-            "An installed release gets the edits of {directory}/ only with a new `version` in Chart.yaml, or with `reconcileStrategy: Revision`."
-        )
+    let is_ignored =
+        (is_edited("templates") || is_edited("values.yaml")) && !is_edited("Chart.yaml");
+    is_ignored.then(|| PlanWarning {
+        cause: PlanWarningCause::UnreleasedChart,
+        subject: String::new(),
+        message: format!(
+            "an installed release gets the edits of {directory}/ only with a new `version` in Chart.yaml, or with `reconcileStrategy: Revision`"
+        ),
+    })
+}
+
+/// Says so if the templates of an edited release fail on both sides. What Helm said may quote a secret, and
+/// so stays out of the plan.
+fn still_failing_release(node: &Node, before: &Inputs) -> Option<PlanWarning> {
+    let after = &node.inputs;
+    // With another gap or an unknown value, Helm may only miss what the controller has.
+    let has_all_inputs =
+        after.gaps.len() == 1 && !node.application.spec().to_string().contains(UNKNOWN);
+    let gap = after
+        .gaps
+        .first()
+        .filter(|gap| gap.blame == Blame::Program && gap.reason == Tool::Helm.failure_reason())?;
+    let is_old = before.gaps.iter().any(|old| old.reason == gap.reason);
+    (has_all_inputs && is_old).then(|| PlanWarning {
+        cause: PlanWarningCause::RefusedValues,
+        subject: node.application.id(),
+        message: format!(
+            "{}, with or without the change; correct the values or the chart",
+            gap.reason
+        ),
     })
 }
 

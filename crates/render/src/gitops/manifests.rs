@@ -348,8 +348,9 @@ impl Engine {
         }
         let unreleased =
             |node: &&Node| super::faults::unreleased_chart(node, &before.tree, &after.tree);
-        report.caveats.extend(BTreeSet::from_iter(changed.iter().filter_map(unreleased)));
-        found.report = BuildReport { warnings: found.report.warnings, ..report };
+        report.warnings.extend(BTreeSet::from_iter(changed.iter().filter_map(unreleased)));
+        report.warnings.append(&mut found.report.warnings);
+        found.report = report;
         (found.before, found.after) = (to_manifests(old_files), to_manifests(new_files));
         Ok(found)
     }

@@ -37,6 +37,11 @@ pub(super) enum Tool {
 }
 
 impl Tool {
+    /// What a plan records if the program fails.
+    pub(super) fn failure_reason(self) -> String {
+        format!("{} cannot build it", self.name())
+    }
+
     /// The display name.
     pub(super) fn name(self) -> &'static str {
         if self == Self::Helm { "Helm" } else { "Kustomize" }

@@ -48,8 +48,6 @@ pub struct BuildReport {
     pub(crate) secret_values: BTreeSet<String>,
     /// The applications that were built beyond an outline; `None` if everything was built.
     pub(crate) demand: Option<Demand>,
-    /// Why the cluster may get other objects than those that were built. Untrusted text.
-    pub caveats: Vec<String>,
     /// How the values of the changed Secrets compare.
     pub compared_secrets: Vec<ComparedSecret>,
 }

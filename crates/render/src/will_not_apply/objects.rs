@@ -12,6 +12,7 @@ use countersign_manifest::document::json::{all_strings, text};
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::hook;
 use countersign_plan::built::records::Record;
+use countersign_plan::built::secrets;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
@@ -100,6 +101,10 @@ impl Examiner<'_> {
         if replace == Consent::Refused && form != Form::Patch && !self.is_recreated(object) {
             let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
             refusals.extend(changed.map(|path| immutable_field(path, &change.before)));
+            if change.replace_paths.is_empty() && self.edits_immutable_secret(change) {
+                let field = if object.get("stringData").is_some() { "stringData" } else { "data" };
+                refusals.push(immutable_field(&Pointer::default().join(field), &change.before));
+            }
         }
         for refusal in refusals {
             let place = self.sources.locate_field(object, &refusal.pointer);
@@ -108,6 +113,23 @@ impl Examiner<'_> {
             self.seen.insert(refusal.stable_key());
         }
         Ok(())
+    }
+
+    /// The values of a built Secret are in no field of the plan, so only digests tell that they change.
+    fn edits_immutable_secret(&self, change: &Change) -> bool {
+        // Ciphertext also changes when equal values are encrypted anew.
+        if change.before.get("immutable") != Some(&Value::Bool(true))
+            || change.after.get("sops").is_some()
+        {
+            return false;
+        }
+        match secrets::comparison(&self.origin.report.compared_secrets, change) {
+            Some(secret) => secret.values_differ,
+            None => {
+                secrets::have_key_digests(change)
+                    && !secrets::changed_keys(&change.before, &change.after).is_empty()
+            }
+        }
     }
 
     /// Whether an object may seem new only because its build failed before, and no edited file has its kind.

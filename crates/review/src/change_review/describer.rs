@@ -43,7 +43,7 @@ impl<'d> Describer<'d> {
         let change = self.shown_change(original);
 
         let (mut parts, omitted) = self.content(item, &change);
-        let compared = secrets::comparison(&self.page.plan.effect, original);
+        let compared = secrets::comparison(&self.page.plan.effect.compared_secrets, original);
         let has_varying_values = self.drop_varying_fields(original, &mut parts)
             || compared.is_some_and(|secret| !secret.varying_keys.is_empty());
         let unknown_values = self.unknown_values(&change, &parts);
@@ -101,7 +101,7 @@ impl<'d> Describer<'d> {
                 description.risk.is_only_possible = true;
             }
         }
-        if super::refusals::refuses_application(&self.page.plan.effect)
+        if super::refusals::is_of_refused_application(self.page.plan, original)
             && !self.context.shows_sources
             && !description.risk.is_dangerous()
             && description.risk.flags.is_empty()
@@ -280,14 +280,15 @@ impl<'d> Describer<'d> {
     /// A built Secret has only a digest, which also covers its other fields.
     fn secret_note(&self, change: &Change) -> Option<Part> {
         let Change { before, after, .. } = change;
-        let compared = secrets::comparison(&self.page.plan.effect, change);
+        let compared = secrets::comparison(&self.page.plan.effect.compared_secrets, change);
         if !secrets::may_differ(before, after)
             || compared.is_some_and(|secret| !secret.values_differ)
         {
             return None;
         }
-        // Only Countersign's reader of given files writes a digest for each key.
-        let is_given = self.page.draft == Some(DraftOf::Input);
+        // Only Countersign's reader of given and plain files writes a digest for each key.
+        let is_given = self.page.draft == Some(DraftOf::Input)
+            || (edits::is_draft_of_plain_files(self.page) && secrets::have_key_digests(change));
         let (lead, keys) = if is_given {
             ("Hidden values change: ".to_owned(), secrets::changed_keys(before, after))
         } else {

@@ -9,6 +9,7 @@ use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::object::is_manifest_name;
+use countersign_plan::built::secrets;
 use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 
@@ -206,6 +207,7 @@ pub(super) fn of_plan(
         let is_edited = file.before.is_some() && file.after.is_some();
         let reading = match without_objects.contains(&file.path) {
             true if is_long(file) || !with_row.contains(&file.path) => Reading::OnlyText,
+            false if is_draft_of_plain_files(page) && has_digests_for_values(file) => continue,
             false if has_edited_files && (is_edited || rendered == Reading::NoEffect) => rendered,
             false if has_edited_files && has_comments(file) => Reading::Cause,
             true | false => continue,
@@ -216,6 +218,15 @@ pub(super) fn of_plan(
         edits.push(Edit { path, diff, uncut, content: Content::of_file(file), reading });
     }
     edits
+}
+
+pub(super) fn is_draft_of_plain_files(page: &Page<'_>) -> bool {
+    page.draft.is_some() && page.plan.effect.target.unrendered_folder().is_some()
+}
+
+/// Such a text is written by `diff`, and is not the one in Git.
+fn has_digests_for_values(file: &FileChange) -> bool {
+    file.after.as_ref().is_some_and(|text| text.contains(secrets::KEY_DIGESTS))
 }
 
 fn has_comments(file: &FileChange) -> bool {
@@ -252,8 +263,12 @@ pub(super) fn unexplained<'e>(
         return ShownEdits::default();
     }
     let mut values = RowValues::new(entries);
-    let mut edits =
-        Vec::from_iter(files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values)));
+    // A template may hash a value into a Secret, and then no rule finds that value in its file.
+    let may_publish_secret = context.masker.is_some()
+        && entries.iter().any(|entry| entry.first.change.resource.is_secret());
+    let mut edits = Vec::from_iter(
+        files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values, may_publish_secret)),
+    );
     // The fields that a rendered edit explains cannot stand for an equal edit of another file too.
     edits.sort_by_key(|(_, reading)| *reading != Reading::Cause);
 
@@ -310,16 +325,22 @@ fn split_hunks(lines: &[DiffLine]) -> Vec<&[DiffLine]> {
 }
 
 /// What several plans together know about the edit of one file.
-fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, Reading)> {
+fn combine<'e>(
+    of_plans: &[&'e Edit],
+    values: &RowValues,
+    may_publish_secret: bool,
+) -> Option<(&'e Edit, Reading)> {
     let has = |reading| of_plans.iter().any(|edit| edit.reading == reading);
     // An unknown effect has the most context.
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
     // The values of other environments get nearly the same edit, though nothing may read them.
     let is_edit_of_values = edit.content.is_none() && edit.path.contains("values");
+    let has_unread_value =
+        is_edit_of_values && !may_publish_secret && values.lack_new_text_of(edit.whole_lines());
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)
             && values.reflect(edit.whole_lines())
-            && !(is_edit_of_values && values.lack_new_text_of(edit.whole_lines()))
+            && !has_unread_value
             && !values.lack_object_of(&edit.diff.lines));
     let mut unrendered = [Reading::OnlyText, Reading::Partial, Reading::ModuleCode].into_iter();
     let otherwise = if is_cause { Reading::Cause } else { edit.reading };

@@ -74,8 +74,17 @@ fn shorten_ciphertext(field: &FieldView) -> Option<FieldView> {
 
 fn line_diff(field: &FieldView, detail: Detail) -> FileDiff {
     let mut texts = [field.before.clone(), field.after.clone()];
-    if !texts.iter().flatten().any(|text| text.ends_with('\n')) {
-        texts.iter_mut().flatten().for_each(|text| text.push('\n'));
+    // The last line break is worth a note only if the last line is otherwise the same.
+    let [old_end, new_end] =
+        texts.each_ref().map(|text| text.as_deref()?.split_inclusive('\n').next_back());
+    let only_break_differs =
+        old_end != new_end && old_end.map(str::trim_end) == new_end.map(str::trim_end);
+    if !only_break_differs {
+        texts
+            .iter_mut()
+            .flatten()
+            .filter(|text| !text.is_empty() && !text.ends_with('\n'))
+            .for_each(|text| text.push('\n'));
     }
     let [before, after] = texts;
     let title = if field.label.is_empty() { Vec::new() } else { vec![Span::name(&field.label)] };

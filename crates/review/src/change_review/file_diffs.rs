@@ -6,6 +6,7 @@ use countersign_plan::diff::{self, Side};
 
 use super::edits::Edit;
 use super::group_by;
+use crate::field_change::ESSENTIAL_FIELDS;
 use crate::span::{Span, comma_list};
 use crate::text_diff::{DiffLine, FileDiff, texts_on};
 use crate::{Detail, labels, source_diffs};
@@ -166,12 +167,23 @@ fn diff_of_move(old: &Edit, new: &Edit) -> FileDiff {
     FileDiff { title, lines, cut: false }
 }
 
+/// Cuts the rest of a long diff, except for changes of images, commands, ports and the like.
 fn shorten(mut diff: FileDiff, detail: Detail) -> FileDiff {
-    if let more @ 1.. = diff.lines.len().saturating_sub(detail.limit(MAX_DIFF_LINES)) {
-        diff.lines.truncate(MAX_DIFF_LINES);
-        let more = labels::count(more as u64, "more line");
-        diff.lines.push(DiffLine::Meta(format!("\\ {more} (--full shows them)")));
-        diff.cut = true;
+    if diff.lines.len() <= detail.limit(MAX_DIFF_LINES) {
+        return diff;
     }
+    let rest = diff.lines.split_off(MAX_DIFF_LINES);
+    let count = labels::count(rest.len() as u64, "more line");
+    let essential = Vec::from_iter(rest.into_iter().filter(changes_essential_value));
+    let among = if essential.is_empty() { "" } else { ", including:" };
+    diff.lines.push(DiffLine::Meta(format!("\\ {count} (--full shows them){among}")));
+    diff.lines.extend(essential);
+    diff.cut = true;
     diff
+}
+
+fn changes_essential_value(line: &DiffLine) -> bool {
+    let DiffLine::Text(Side::Before | Side::After, _, text) = line else { return false };
+    let field = text.trim_start_matches([' ', '-']).split_once(": ");
+    field.is_some_and(|(name, _)| name == "tag" || ESSENTIAL_FIELDS.contains(&name))
 }

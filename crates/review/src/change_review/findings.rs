@@ -19,6 +19,7 @@ use crate::{Detail, Page};
 
 /// The package of the built-in rules.
 const BUILT_IN: &str = "countersign.";
+const INCOMPLETE: &str = "countersign.plan.incomplete";
 
 /// The built-in warnings that only repeat a class, a flag or a note of a row.
 const REPEATING_WARNINGS: [&str; 6] = [
@@ -115,14 +116,24 @@ pub(crate) fn of_plan(
     });
     all.extend(warnings.map(|finding| (Severity::Warning, String::new(), finding)));
 
+    let is_denied_as_refused = verdict
+        .deny
+        .iter()
+        .any(|denial| acceptable_rule(&denial.rule) == Some(AcceptableRule::WillNotApply));
     // Without a project, nobody can accept a broken build, so what else they would have to accept is noise.
     let is_denied_as_broken = context.environments_are_guessed
         && !context.is_verbose
         && effect.is_broken()
-        && verdict
-            .deny
-            .iter()
-            .any(|denial| acceptable_rule(&denial.rule) == Some(AcceptableRule::WillNotApply));
+        && is_denied_as_refused;
+    // An immutable field also makes the plan of a directory incomplete, which is the same fact.
+    let repeats_refusal = context.environments_are_guessed
+        && !context.is_verbose
+        && is_denied_as_refused
+        && effect.target.is_text()
+        && effect.impact.unresolved.is_empty()
+        && !effect.impact.truncated;
+    all.retain(|(.., finding)| !(repeats_refusal && finding.rule == INCOMPLETE));
+
     let mut findings = Vec::new();
     for (severity, demand, finding) in all {
         let rule = acceptable_rule(&finding.rule);

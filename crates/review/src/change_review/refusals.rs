@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use countersign_manifest::document::effect::{ApplyErrorCause, Effect};
+use countersign_manifest::document::effect::{ApplyErrorCause, Change, Effect};
+use countersign_manifest::document::plan::PlanDocument;
 
 use super::plan_changes::PlanChanges;
+use super::releases::release_label;
 use super::rows::without_namespace;
 use crate::span::{Line, Span};
 use crate::{built, labels};
@@ -46,10 +48,23 @@ pub(super) fn summary(plans: &[PlanChanges<'_>], error_count: usize) -> Line {
     }
 }
 
-/// Whether Helm or Flux refuses a whole application that builds. A plan does not say which objects it has.
-pub(super) fn refuses_application(effect: &Effect) -> bool {
-    effect.will_not_apply.iter().any(|error| {
+/// The applications that build, and that Helm or Flux refuses as a whole. An empty name is the target.
+pub(super) fn refused_applications(effect: &Effect) -> impl Iterator<Item = &str> {
+    let errors = effect.will_not_apply.iter().filter(|error| {
         error.cause == ApplyErrorCause::Values
             || (error.cause == ApplyErrorCause::Object && error.change.is_empty())
+    });
+    errors.map(|error| error.subject.as_str())
+}
+
+/// A plan does not say which objects an application has. So this goes by the label of a release, or else
+/// by the fact that only one file was edited.
+pub(super) fn is_of_refused_application(plan: &PlanDocument, change: &Change) -> bool {
+    refused_applications(&plan.effect).any(|subject| match release_label(change) {
+        _ if subject.is_empty() => true,
+        Some(release) => subject.rsplit([' ', '/']).next().is_some_and(|name| {
+            release == name || release == format!("{}-{name}", change.id.namespace)
+        }),
+        None => plan.proposal.sources.len() == 1,
     })
 }

@@ -47,7 +47,7 @@ fn is_from_chart(object: &Value) -> bool {
         || ["helm.sh~1chart", "chart"].iter().any(|name| !label(name).is_empty())
 }
 
-fn release_label(change: &Change) -> Option<&str> {
+pub(super) fn release_label(change: &Change) -> Option<&str> {
     let mut labels = RELEASE_LABELS.iter().map(|label| text(latest(change), label));
     labels.find(|name| !name.is_empty()).filter(|_| is_from_chart(latest(change)))
 }

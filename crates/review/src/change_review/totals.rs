@@ -66,8 +66,9 @@ fn sum_costs(costs: &[(usize, &Cost)], caveat: Option<&str>, places: &Places) ->
 pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Option<Line> {
     let objects = || plans.iter().flat_map(counted_objects);
     let (as_written, built): (Vec<_>, Vec<_>) = plans.iter().partition(|plan| plan.is_as_written());
-    let is_refused =
-        plans.iter().any(|plan| super::refusals::refuses_application(&plan.page.plan.effect));
+    let is_refused = plans
+        .iter()
+        .any(|plan| super::refusals::refused_applications(&plan.page.plan.effect).next().is_some());
     let mut text = match (count_actions(&built), count_actions(&as_written)) {
         (None, None) => return None,
         (Some(built), None) if is_refused => {

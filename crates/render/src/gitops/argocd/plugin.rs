@@ -31,8 +31,13 @@ const NEUTRAL_ARGUMENTS: [&str; 6] = [
 pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Output>> {
     let name = source.settings.text("plugin/name");
     let Some(plugin) = source.context.engine.setup.settings.plugins.get(name) else {
+        let remark = if name.is_empty() {
+            ", where the empty name stands for a plugin without one"
+        } else {
+            ""
+        };
         return Err(Failure::new("it needs a plugin of Argo CD").because(format!(
-            "if the plugin only runs Kustomize or Helm, say so on the protected branch: `{} = {{ kustomize = {{}} }}` in `[gitops.plugins]`",
+            "if the plugin only runs Kustomize or Helm, say so on the protected branch: `{} = {{ kustomize = {{}} }}` in `[gitops.plugins]`{remark}",
             json!(name)
         )));
     };
