@@ -398,6 +398,7 @@ mixed contains c.after if some c in changes\n";
         ("every c in changes { c.resource.nme }", Some("no plan has `nme`")),
         ("some r in resources; r.kind == \"Job\"", None),
         ("flags.host; not flags.exposure; not errors", None),
+        ("changes[_].size with data.main.changes as []", None),
         ("some c in mixed; c.spec", None),
         ("changes := [{\"size\": 1}]; changes[_].size", None),
     ] {

@@ -207,9 +207,11 @@ impl RuleVisitor<'_, '_> {
 
     fn visit_statements(&mut self, query: &Query) {
         let needed = self.needed;
+        let helpers = self.helpers;
         for stmt in &query.stmts {
             // `with` may substitute an input that has the path.
             self.needed = needed && stmt.with_mods.is_empty();
+            self.helpers = helpers.filter(|_| stmt.with_mods.is_empty());
             match &stmt.literal {
                 Literal::SomeVars { .. } => {}
                 Literal::SomeIn { key, value, collection, .. } => {
@@ -246,6 +248,7 @@ impl RuleVisitor<'_, '_> {
             }
         }
         self.needed = needed;
+        self.helpers = helpers;
     }
 
     fn visit_query(&mut self, query: &Query, terms: &[&Ref<Expr>]) {
