@@ -2,18 +2,14 @@
 //!
 //! Kinds of unrelated groups can share a name, such as `Gateway`, so only known pairs count.
 
+use countersign_core::document::ids::ResourceId;
+
 use crate::objects::assessment::{ChangeView, UNKNOWN_DELETION_RULE};
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::object_fields::text;
 use crate::rules::references::type_name;
-
-/// The old and the new name of groups whose objects store no data.
-const RENAMED_GROUPS: [(&str, &str); 3] = [
-    ("extensions", "apps"),
-    ("extensions", "networking.k8s.io"),
-    ("traefik.containo.us", "traefik.io"),
-];
 
 const RULE: &str = "plan.other-group";
 const ROUTE_DELETED: &str = "ingressroute.delete";
@@ -29,6 +25,8 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     let moves = format!("moves to the API group {}", successor.id.group);
     if old.id.namespace != successor.id.namespace
         || old.before.get("spec") != successor.after.get("spec")
+        || old.before.pointer("/metadata/annotations")
+            != successor.after.pointer("/metadata/annotations")
     {
         // No rule knows all that such an edit can take away, so the deletion keeps its class.
         let says = format!("{moves}, with another namespace or other settings");
@@ -41,18 +39,24 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     out.leave_to_people();
 }
 
+/// The `apiVersion` that replaces the group of an object which stores no data.
+fn newer_version(id: &ResourceId) -> Option<&'static str> {
+    match (id.group.as_str(), id.kind.as_str()) {
+        ("extensions", "DaemonSet" | "Deployment" | "ReplicaSet") => Some("apps/v1"),
+        ("extensions", "Ingress" | "NetworkPolicy") => Some("networking.k8s.io/v1"),
+        ("traefik.containo.us", _) => Some("traefik.io/v1alpha1"),
+        _ => None,
+    }
+}
+
 fn find_successor<'a>(context: &RuleContext<'a>) -> Option<&'a ChangeView<'a>> {
     let own = &context.case.id;
-    let is_renamed = RENAMED_GROUPS.iter().any(|(old, _)| *old == own.group);
-    if !is_renamed
-        || context.verb != ChangeKind::Delete
-        || context.case.rules.has_own_entry(&type_name(own))
-    {
+    let version = newer_version(own)?;
+    if context.verb != ChangeKind::Delete || context.case.rules.has_own_entry(&type_name(own)) {
         return None;
     }
     let created = context.plan().creations(context.kind());
-    let namesakes = created.filter(|new| {
-        RENAMED_GROUPS.contains(&(&own.group, &new.id.group)) && new.id.name == own.name
-    });
+    let namesakes =
+        created.filter(|new| text(new.after, "/apiVersion") == version && new.id.name == own.name);
     namesakes.min_by_key(|new| (new.id.namespace != own.namespace, &new.id.namespace))
 }

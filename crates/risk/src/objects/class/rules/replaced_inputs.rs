@@ -19,7 +19,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 20] = [
+const EXCEPTIONS: [Exception; 21] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -77,6 +77,14 @@ const EXCEPTIONS: [Exception; 20] = [
         rule: "flux.chart-switched",
         applies: keeps_chart_name,
         says: "takes a chart of the same name from another place",
+    },
+    Exception {
+        rule: "flux.revision",
+        applies: |before, after| {
+            only_respells_url(before, after)
+                && before.pointer("/spec/version") == after.pointer("/spec/version")
+        },
+        says: "has another spelling of its URL",
     },
     Exception {
         rule: "flux.source-switched",
