@@ -23,6 +23,8 @@ use super::text_diff::{self, DiffLine, FileDiff};
 /// The most characters that the header of a hunk has.
 const MAX_PLACE_LENGTH: usize = 200;
 
+pub(super) const NOT_SHOWN: &str =
+    "It is binary, large or encrypted, or may hold a secret: read it in Git.";
 const HIDDEN: &str = "(hidden)";
 const HIDDEN_OLD: &str = "(hidden, old)";
 const HIDDEN_NEW: &str = "(hidden, new)";
@@ -116,9 +118,7 @@ pub(super) fn of_edit(edit: &SourceEdit, detail: Detail, masker: Option<&PageMas
     shown.lines.extend(kind_note(edit).map(note));
     match edit.diff() {
         SourceContent::Digests { before, after } => {
-            shown.lines.push(note(
-                "It is binary, large or encrypted, or may hold a secret: read it in Git.",
-            ));
+            shown.lines.push(note(NOT_SHOWN));
             let digest = |side: &str, digest: &Option<Digest>| {
                 digest.map(|digest| note(format!("{side} sha256 {digest}")))
             };

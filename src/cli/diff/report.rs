@@ -229,7 +229,7 @@ impl Report<'_> {
             (
                 "Root modules that may change, and were not run",
                 list(modules),
-                "To review one, run in its directory: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`",
+                "To review one, run in its directory: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`, or the same with `tofu`",
             ),
             ("Not understood", list(&self.diff.not_understood()), not_understood_advice),
             ("To review them, add", suggested_options.clone().unwrap_or_default(), ""),

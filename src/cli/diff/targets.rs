@@ -86,6 +86,11 @@ impl Discovered {
                 diff.assumptions.extend(installers::assumptions(directory, &self.files));
             }
         }
+        let unlisted = diff
+            .not_understood()
+            .into_iter()
+            .filter_map(|path| unlisted_manifest(&path, &self.files));
+        diff.build_notes.extend(unlisted);
         diff.failures.extend(self.failure);
         diff.build_notes.extend(self.notes);
         let unfollowed = releases_without_chart(diff);
@@ -100,6 +105,19 @@ impl Discovered {
             }
         }
     }
+}
+
+/// Says so if the kustomization beside a manifest leaves it out, which is a common mistake.
+fn unlisted_manifest(path: &str, files: &RepositoryFiles) -> Option<String> {
+    let (directory, name) = split(path);
+    if !object::is_manifest_name(name) || object::is_kustomization_name(name) {
+        return None;
+    }
+    let mut candidates =
+        object::KUSTOMIZATION_NAMES.iter().filter_map(|file| resolve(directory, file));
+    let kustomization = candidates.find_map(|file| files.text(&file))?;
+    (files.text(path)?.contains("apiVersion") && !kustomization.contains(name))
+        .then(|| format!("{path}, which the kustomization beside it does not list"))
 }
 
 /// Names the HelmReleases that change in a folder which is built without following them.

@@ -87,6 +87,29 @@ fn built_in_objects() -> Vec<Value> {
     ]
 }
 
+/// Objects before and after an edit that the server takes only in some states.
+fn conditionally_immutable_objects() -> [(Value, Value); 4] {
+    let volume = |name: &str, label: &str| {
+        let term =
+            json!({"matchExpressions": [{"key": label, "operator": "In", "values": ["north"]}]});
+        json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
+            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "local": {"path": "/data"},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
+        }})
+    };
+    let secret = |is_immutable: bool, value: &str| {
+        let metadata = json!({"name": format!("is-{is_immutable}"), "namespace": "shop"});
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": is_immutable, "data": {"word": value}})
+    };
+    let zone = "topology.kubernetes.io/zone";
+    [
+        (volume("a", "rack"), volume("a", zone)),
+        (volume("b", "failure-domain.beta.kubernetes.io/zone"), volume("b", zone)),
+        (secret(true, "b25l"), secret(true, "dHdv")),
+        (secret(false, "b25l"), secret(false, "dHdv")),
+    ]
+}
+
 fn definition(group: &str) -> Value {
     let spec = json!({"type": "object", "required": ["percent", "mode"], "properties": {
         "percent": {"type": "integer", "minimum": 1, "maximum": 100},
@@ -206,7 +229,7 @@ fn own_refusals(edits: &[Edit], definition: &Value) -> Vec<Option<String>> {
         let errors = diff["reviews"][0]["willNotApply"].as_array().unwrap();
         assert!(errors.len() < 100, "some errors may be left out");
         for error in errors {
-            let name = error["subject"].as_str().unwrap().rsplit('/').next().unwrap();
+            let name = error["subject"].as_str().unwrap().rsplit(['/', ' ']).next().unwrap();
             by_name.entry(name.to_owned()).or_insert(error["message"].to_string());
         }
         refusals.extend((0..batch.len()).map(|number| by_name.remove(&format!("edit-{number}"))));
@@ -235,6 +258,11 @@ fn the_api_server_refuses_exactly_the_edits_that_will_not_apply() {
         object["metadata"]["namespace"] = json!("shop");
         create(&admin, &mut object, "growing");
         edits.extend(edits_of(&object));
+    }
+
+    for (before, after) in conditionally_immutable_objects() {
+        admin.apply(&before);
+        edits.push(Edit { name: after.to_string(), before, after });
     }
 
     let (mut refused, mut disagreements) = (0, Vec::new());

@@ -279,3 +279,15 @@ fn applications_of_remote_charts_may_be_applied_one_by_one() {
         assert!(code != 0 && !text.contains("to destroy"), "{edit}: {text}");
     }
 }
+
+#[test]
+fn a_variable_may_have_the_value_that_it_replaces() {
+    let certificate = "apiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: a}\nspec:\n  dnsNames:\n  - shop.example\n";
+    let team = without_project(&[("app/a.yaml", certificate)]);
+    for (name, may_be_equal) in [("${HOST}", true), ("www.${DOMAIN}", false), ("${A}-${B}", false)]
+    {
+        team.write("app/a.yaml", &certificate.replace("shop.example", name));
+        let text = review(&team, "true");
+        assert_eq!(text.contains("value that it replaces"), may_be_equal, "{text}");
+    }
+}

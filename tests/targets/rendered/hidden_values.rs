@@ -91,5 +91,42 @@ fn a_comment_has_no_new_value_that_a_template_hashes() {
     team.write("web/values.yaml", "size: large\nword: zebra\n");
     let text =
         team.ok(&with_programs("sed -i s/one/two/ web/templates/c.yaml; cs -q diff -o markdown"));
-    assert!(text.contains("large") && !text.contains("zebra"), "{text}");
+    assert!(
+        text.contains("large") && text.contains("further edits") && !text.contains("zebra"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_secret_in_an_overlay_that_does_not_render_is_named() {
+    let team = without_project(&[
+        (
+            "app/kustomization.yaml",
+            "resources: [a.yaml, login.yaml, missing.yaml]\nnamePrefix: x-\n",
+        ),
+        ("app/a.yaml", &config_map("a")),
+        (
+            "app/login.yaml",
+            "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\nstringData: {a: Zq81one}\n",
+        ),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/*.yaml");
+    assert!(text.contains(": app/login.yaml\n") && !text.contains("Zq81"), "{text}");
+}
+
+#[test]
+fn a_secret_that_moves_to_another_file_keeps_its_values() {
+    let secret = |name: &str| {
+        format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\nimmutable: true\nstringData: {{a: Zq81{name}}}\n"
+        )
+    };
+    let team = without_project(&[("app/a.yaml", &secret("one")), ("app/b.yaml", &secret("two"))]);
+    for edit in ["mv app/a.yaml app/c.yaml", "mv app/b.yaml app/a.yaml; mv app/c.yaml app/b.yaml"] {
+        let text = review(&team, edit);
+        assert!(
+            ["~ Secret", "DENIED", "Zq81", ".invalid"].iter().all(|word| !text.contains(word)),
+            "{text}"
+        );
+    }
 }

@@ -150,3 +150,28 @@ fn a_workload_that_leaves_a_removed_api_group_is_no_outage() {
     let text = review(&team, "true");
     assert!(text.contains("moves to the API group apps") && !text.contains("OUTAGE"), "{text}");
 }
+
+#[test]
+fn a_manifest_that_its_kustomization_leaves_out_is_named() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/kustomization.yaml", "resources: [a.yaml]\n"),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    team.write("app/b.yaml", &config_map("b"));
+    team.says(&with_programs("cs -q diff"), 0, "app/b.yaml, which the kustomization beside it");
+}
+
+#[test]
+fn an_object_twice_breaks_the_build_although_a_base_is_missing() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        (
+            "app/kustomization.yaml",
+            "resources: [a.yaml, b.yaml, 'https://git.example/vendor/base.yaml']\n",
+        ),
+        ("app/a.yaml", &config_map("a")),
+        ("app/b.yaml", &config_map("b")),
+    ]);
+    team.says(&with_programs("cp app/a.yaml app/b.yaml; cs -q diff"), 1, "BROKEN");
+}

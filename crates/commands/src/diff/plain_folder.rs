@@ -34,14 +34,15 @@ pub(super) struct SetAside {
 pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside {
     let config = rules.config();
     let mut set_aside = SetAside::default();
+    let salt = salt_for_secrets(&changes.files);
     for file in std::mem::take(&mut changes.files) {
         if !deployers(config, &file.path).iter().any(|target| rules.includes(target.environment)) {
             continue;
         }
         let path = format!("{}{}", changes.prefix, file.path);
-        match plannable(&file) {
+        match plannable(&file, salt.as_deref()) {
             Ok(plannable) => {
-                if plannable != file {
+                if plannable.after != file.after {
                     set_aside.rewritten.insert(file.path.clone());
                 }
                 changes.files.push(plannable);
@@ -129,11 +130,35 @@ fn object_ids(text: &str) -> Vec<ResourceId> {
 /// stops parsing is.
 fn is_broken_by_edit(file: &ChangedFile) -> bool {
     let is_text = file.after.as_deref().is_some_and(|bytes| std::str::from_utf8(bytes).is_ok());
-    let was_readable = plannable(&ChangedFile { after: None, ..file.clone() }).is_ok();
+    let deletion = ChangedFile { after: None, ..file.clone() };
+    let was_readable =
+        plannable(&deletion, salt_for_secrets(std::slice::from_ref(&deletion)).as_deref()).is_ok();
     object::is_manifest_name(&file.path) && is_text && was_readable
 }
 
-fn plannable(file: &ChangedFile) -> Result<ChangedFile, WorkflowError> {
+/// `None` if no Secret has new values. A Secret may move between files, so they share the salt. With it, a
+/// guess of one value can be tested only together with all the others.
+fn salt_for_secrets(files: &[ChangedFile]) -> Option<String> {
+    let text: String =
+        files.iter().filter(|file| has_new_secret_values(file)).flat_map(texts).collect();
+    (!text.is_empty()).then(|| Digest::of(text.as_bytes()).to_string())
+}
+
+fn has_new_secret_values(file: &ChangedFile) -> bool {
+    matches!(file.masked(), Err(RequestError::Secrets { .. }))
+}
+
+/// Its Secrets may be the new ones of another file.
+fn is_deleted_with_secret_values(file: &ChangedFile) -> bool {
+    file.after.is_none()
+        && has_new_secret_values(&ChangedFile {
+            before: None,
+            after: file.before.clone(),
+            ..file.clone()
+        })
+}
+
+fn plannable(file: &ChangedFile, salt: Option<&str>) -> Result<ChangedFile, WorkflowError> {
     let unreadable = |reason: String| {
         WorkflowError::new(Code::Error, format!("{} cannot be reviewed", file.path)).because(reason)
     };
@@ -141,16 +166,17 @@ fn plannable(file: &ChangedFile) -> Result<ChangedFile, WorkflowError> {
         return Err(unreadable(reason.clone()));
     }
     let mut file = file.clone();
-    if matches!(file.masked(), Err(RequestError::Secrets { .. })) {
+    if let Some(salt) = salt
+        && object::is_manifest_name(&file.path)
+        && (has_new_secret_values(&file) || is_deleted_with_secret_values(&file))
+    {
         // The text without the values would not have the duplicate any more.
         let new_text = String::from_utf8_lossy(file.after.as_deref().unwrap_or_default());
         if let Some(duplicate) = read::find_duplicate_key(&new_text, &Limits::default()) {
             return Err(unreadable(duplicate.to_string()));
         }
-        // With this salt, a guess of one value can be tested only together with all the others.
-        let salt = Digest::of(texts(&file).collect::<String>().as_bytes()).to_string();
         for bytes in file.before.iter_mut().chain(&mut file.after) {
-            let text = without_secret_values(bytes, &salt)
+            let text = without_secret_values(bytes, salt)
                 .map_err(|problem| unreadable(problem.to_string()))?;
             *bytes = text.into_bytes();
         }

@@ -25,6 +25,7 @@ use serde_json::Value;
 
 pub(crate) use self::custom::CustomKind;
 pub(crate) use self::embedded::syntax_errors;
+pub(crate) use self::server::moved_volume;
 use self::types::ObjectType;
 use crate::gitops::UNKNOWN;
 

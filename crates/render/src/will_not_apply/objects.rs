@@ -101,6 +101,7 @@ impl Examiner<'_> {
         if replace == Consent::Refused && form != Form::Patch && !self.is_recreated(object) {
             let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
             refusals.extend(changed.map(|path| immutable_field(path, &change.before)));
+            refusals.extend(schema::moved_volume(&change.before, object));
             if change.replace_paths.is_empty() && self.edits_immutable_secret(change) {
                 let field = if object.get("stringData").is_some() { "stringData" } else { "data" };
                 refusals.push(immutable_field(&Pointer::default().join(field), &change.before));

@@ -123,7 +123,10 @@ impl<'d> Describer<'d> {
         } else if has_varying_values && item.verb == Verb::Update && description.parts.is_empty() {
             if description.restart != Restart::None || item.class >= Class::Outage {
                 description.restart = Restart::None;
-                let note = "It has values that are not compared, and stays as it is if they do.";
+                if item.class < Class::Outage && description.risk.flags.is_empty() {
+                    description.effects = vec![vec![Span::text("may restart")]];
+                }
+                let note = "It changes only if a value that is random or looked up changes.";
                 description.parts.push(Part::Note(vec![Span::text(note)]));
             } else {
                 // The rules have taken two placeholders for a change.
@@ -133,7 +136,9 @@ impl<'d> Describer<'d> {
                 description.verb = if omitted.is_empty() { Verb::Keep } else { Verb::Update };
             }
         }
-        Some(ObjectChange {
+        let gets_variables =
+            item.verb == Verb::Update && !item.is_refused && only_gets_variables(&description);
+        let mut object = ObjectChange {
             is_refused: item.is_refused,
             is_conditional: false,
             has_varying_values,
@@ -145,7 +150,11 @@ impl<'d> Describer<'d> {
             story: item.story.clone(),
             is_unexamined: assessment.is_some_and(Assessment::is_guess),
             change,
-        })
+        };
+        if gets_variables {
+            object.make_conditional("unless each variable has the value that it replaces");
+        }
+        Some(object)
     }
 
     /// Takes out the fields that are random on both sides, and returns whether there was one.
@@ -340,4 +349,20 @@ impl<'d> Describer<'d> {
         }
         notes
     }
+}
+
+/// Whether each changed field has a `${VARIABLE}` in place of a part of its old value.
+fn only_gets_variables(description: &Description) -> bool {
+    let may_be_equal = |field: &FieldView| {
+        let (old, new) = field.before.as_ref().zip(field.after.as_ref())?;
+        let (start, rest) = new.split_once("${")?;
+        let (_, end) = rest.rsplit_once('}')?;
+        let mut literals = rest.split("${").filter_map(|part| Some(part.split_once('}')?.1));
+        Some(
+            old.strip_prefix(start)?.ends_with(end)
+                && literals.all(|literal| old.contains(literal)),
+        )
+    };
+    description.fields().next().is_some()
+        && description.fields().all(|field| may_be_equal(field) == Some(true))
 }

@@ -8,6 +8,7 @@ use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceL
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::effect::FileChange;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::object::is_manifest_name;
 use countersign_plan::built::secrets;
 use countersign_plan::diff::{self, Side};
@@ -20,7 +21,8 @@ use super::rows::Entry;
 use super::unread::lacks_old_side;
 use super::{ChangeContext, group_by};
 use crate::masking::PageMasker;
-use crate::text_diff::{DiffLine, FileDiff};
+use crate::span::Span;
+use crate::text_diff::{self, DiffLine, FileDiff};
 use crate::{Detail, DraftOf, Page, source_diffs};
 
 /// The row of a file that holds no object has its diff up to this many changed lines.
@@ -85,6 +87,10 @@ impl Edit {
             content.is_new && !content.lines.is_empty() && !content.lines.iter().any(is_of_object)
         };
         self.path.contains("values") && self.content.as_ref().is_some_and(is_new_data)
+    }
+
+    fn changes_values(&self) -> bool {
+        self.content.is_none() && self.path.contains("values")
     }
 
     /// Whether all that reads the file was rendered.
@@ -217,7 +223,24 @@ pub(super) fn of_plan(
             diff.cut.then(|| source_diffs::of_whole_file(page.plan, file, Detail::Full, masker).1);
         edits.push(Edit { path, diff, uncut, content: Content::of_file(file), reading });
     }
+    edits.extend(withheld_files(page.plan).filter(|edit| !with_row.contains(&edit.path)));
     edits
+}
+
+/// A plan of source text has only the digests of a file that cannot be shown.
+fn withheld_files(plan: &PlanDocument) -> impl Iterator<Item = Edit> {
+    let mut shown = BTreeSet::from_iter(plan.effect.files().iter().map(|file| &file.path));
+    shown.extend(plan.proposal.sources.iter().map(|edit| &edit.path));
+    let changes =
+        plan.effect.changes.iter().filter(|_| plan.effect.target.source_scope().is_some());
+    changes.filter_map(move |change| {
+        let path = edited_file::path_of(&change.id).filter(|path| !shown.contains(path))?;
+        let title =
+            text_diff::title(!change.before.is_null(), !change.after.is_null(), Span::name(&path));
+        let note = DiffLine::Meta(format!("\\ {}", source_diffs::NOT_SHOWN));
+        let diff = FileDiff { title, lines: vec![note], cut: false };
+        Some(Edit { path, diff, uncut: None, content: None, reading: Reading::OnlyText })
+    })
 }
 
 pub(super) fn is_draft_of_plain_files(page: &Page<'_>) -> bool {
@@ -226,7 +249,11 @@ pub(super) fn is_draft_of_plain_files(page: &Page<'_>) -> bool {
 
 /// Such a text is written by `diff`, and is not the one in Git.
 fn has_digests_for_values(file: &FileChange) -> bool {
-    file.after.as_ref().is_some_and(|text| text.contains(secrets::KEY_DIGESTS))
+    let annotation = format!("\n    {}: ", secrets::KEY_DIGESTS);
+    file.before
+        .iter()
+        .chain(&file.after)
+        .any(|text| text.starts_with("---\n") && text.contains(&annotation))
 }
 
 fn has_comments(file: &FileChange) -> bool {
@@ -266,9 +293,8 @@ pub(super) fn unexplained<'e>(
     // A template may hash a value into a Secret, and then no rule finds that value in its file.
     let may_publish_secret = context.masker.is_some()
         && entries.iter().any(|entry| entry.first.change.resource.is_secret());
-    let mut edits = Vec::from_iter(
-        files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values, may_publish_secret)),
-    );
+    let mut edits =
+        Vec::from_iter(files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values)));
     // The fields that a rendered edit explains cannot stand for an equal edit of another file too.
     edits.sort_by_key(|(_, reading)| *reading != Reading::Cause);
 
@@ -307,6 +333,10 @@ pub(super) fn unexplained<'e>(
         }
         comments.push((added_comments(&explained, &values), &edit.path));
         if !shown.is_empty() {
+            if may_publish_secret && reading == Reading::PossibleCause && edit.changes_values() {
+                let note = "\\ It has further edits, which may become a Secret: read them in Git.";
+                shown = vec![DiffLine::Meta(note.to_owned())];
+            }
             let diff = FileDiff { lines: shown, ..edit.diff.clone() };
             open.push(Edit {
                 path: edit.path.clone(),
@@ -325,18 +355,12 @@ fn split_hunks(lines: &[DiffLine]) -> Vec<&[DiffLine]> {
 }
 
 /// What several plans together know about the edit of one file.
-fn combine<'e>(
-    of_plans: &[&'e Edit],
-    values: &RowValues,
-    may_publish_secret: bool,
-) -> Option<(&'e Edit, Reading)> {
+fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, Reading)> {
     let has = |reading| of_plans.iter().any(|edit| edit.reading == reading);
     // An unknown effect has the most context.
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
     // The values of other environments get nearly the same edit, though nothing may read them.
-    let is_edit_of_values = edit.content.is_none() && edit.path.contains("values");
-    let has_unread_value =
-        is_edit_of_values && !may_publish_secret && values.lack_new_text_of(edit.whole_lines());
+    let has_unread_value = edit.changes_values() && values.lack_new_text_of(edit.whole_lines());
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)
             && values.reflect(edit.whole_lines())

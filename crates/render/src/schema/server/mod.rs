@@ -11,7 +11,7 @@ mod workloads;
 use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
-use countersign_manifest::document::json::{list, members, number, text, to_text};
+use countersign_manifest::document::json::{all_strings, list, members, number, text, to_text};
 use countersign_manifest::names::is_subdomain;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
@@ -64,6 +64,22 @@ pub(super) fn smaller_claim(before: &Value, after: &Value) -> Option<Mismatch> {
         let message = format!("a claim cannot shrink from {} to {}", to_text(old), to_text(new));
         let hint = "keep the size, or copy the data to a new claim";
         Mismatch::new(to_pointer(CLAIM_SIZE), message, hint)
+    })
+}
+
+/// A volume can get a node affinity, but not another one.
+pub(crate) fn moved_volume(before: &Value, after: &Value) -> Option<Mismatch> {
+    const AFFINITY: &str = "/spec/nodeAffinity";
+    let is_volume =
+        text(after, "/apiVersion") == "v1" && text(after, "/kind") == "PersistentVolume";
+    let old = before.pointer(AFFINITY).filter(|old| !old.is_null())?;
+    let new = after.pointer(AFFINITY)?;
+    // The server lets a beta label give way to the stable one.
+    let may_pass = all_strings(old).chain(all_strings(new)).any(is_placeholder)
+        || all_strings(old).any(|label| label.contains("beta.kubernetes.io/"));
+    (is_volume && old != new && !may_pass).then(|| {
+        let hint = "give the volume a new name, or have it deleted and created again";
+        Mismatch::new(to_pointer(AFFINITY), "is immutable once it is set", hint)
     })
 }
 
