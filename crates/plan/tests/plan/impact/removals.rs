@@ -224,3 +224,19 @@ fn a_role_may_narrow_within_its_chart_or_move_to_a_newer_api() {
     }
     table.end();
 }
+
+#[test]
+fn a_monitor_with_a_wider_selector_keeps_its_targets() {
+    let name = "monitoring.coreos.com/ServiceMonitor/shop/x";
+    let monitor = custom(
+        "monitoring.coreos.com/v1",
+        "ServiceMonitor",
+        json!({"selector": {"matchLabels": {"app": "web"}}}),
+    );
+    for (values, loses) in [(["web", "db"], false), (["api", "db"], true)] {
+        let selector =
+            json!({"matchExpressions": [{"key": "app", "operator": "In", "values": values}]});
+        let outcome = directory([monitor.clone()]).update(name, "/spec/selector", selector).run();
+        assert_eq!(outcome.of(name).flags.contains(&Flag::GuardRemoved), loses, "{values:?}");
+    }
+}

@@ -7,6 +7,7 @@ use countersign_manifest::document::json::scalars;
 use serde_json::Value;
 
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
+use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{is_true_at, list, members, sources, strings, text};
 use crate::rules::Match;
@@ -19,7 +20,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 21] = [
+const EXCEPTIONS: [Exception; 22] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -120,6 +121,11 @@ const EXCEPTIONS: [Exception; 21] = [
         rule: "platform.policy-enforced",
         applies: enforced_these_rules,
         says: "enforced the same rules before",
+    },
+    Exception {
+        rule: "prometheus.targets-changed",
+        applies: only_widens_selector,
+        says: "selects all that it did",
     },
     Exception {
         rule: "velero.filter-added",
@@ -303,6 +309,18 @@ fn template_keeps_keys(before: &Value, after: &Value) -> bool {
         BTreeSet::from_iter(members(after, "/spec/target/template/data").map(|(key, _)| key));
     !has_other_keys
         && list(before, "/spec/data").iter().all(|entry| kept.contains(text(entry, "/secretKey")))
+}
+
+fn only_widens_selector(before: &Value, after: &Value) -> bool {
+    let others = [
+        "/spec/namespaceSelector",
+        "/spec/endpoints",
+        "/spec/podMetricsEndpoints",
+        "/metadata/labels/release",
+    ];
+    let selectors = after.pointer("/spec/selector").zip(before.pointer("/spec/selector"));
+    selectors.is_some_and(|(new, old)| selector_covers(new, old))
+        && others.iter().all(|field| before.pointer(field) == after.pointer(field))
 }
 
 fn only_respells_url(before: &Value, after: &Value) -> bool {
