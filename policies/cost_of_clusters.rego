@@ -291,6 +291,7 @@ without_requests contains spec if {
 uncounted contains {"kind": change.resource.kind, "because": because} if {
 	some change in objects
 	because := by_kind[type_of[change.id]]
+	count(change.actions) > 0
 	not counts_with_its_workload(change)
 }
 

@@ -222,6 +222,8 @@ test_a_larger_autoscaler_costs_more if {
 	costs(both) == [[1250, 3750], [1250, 62500]]
 	alone := cost.report with input as fixtures.plan({"changes": [change]}) with data.settings.prices as prices
 	alone.uncounted == {{"kind": "HorizontalPodAutoscaler", "because": "changes how many pods run"}}
+	unchanged := fixtures.plan({"changes": [object.union(change, {"actions": []})]})
+	count(cost.report.uncounted) == 0 with input as unchanged with data.settings.prices as prices
 }
 
 test_two_autoscalers_of_one_workload_give_the_widest_range if {
