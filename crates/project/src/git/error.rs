@@ -115,6 +115,8 @@ impl GitError {
             "give the full name, such as refs/remotes/origin/main, or the full id; `git tag` may show a tag that hides it"
         } else if self.is_ssh_login_refused() {
             "check your login for the remote: `git ls-remote`; without a terminal, a key with a passphrase must be in the agent: `ssh-add`"
+        } else if self.says("'origin' does not appear to be a git repository") {
+            "add the repository on your Git host as a remote: `git remote add origin URL`"
         } else if is_about_remote {
             "check the network and your login for the remote: `git ls-remote`"
         } else {
