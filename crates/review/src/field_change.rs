@@ -313,7 +313,10 @@ fn prefix_length(segments: &[Segment]) -> usize {
     };
     let length = COMMON_PREFIXES.into_iter().find(fits).map_or(0, <[&str]>::len);
     match segments.get(length..) {
-        Some([list, Segment::OnlyItem(_), Segment::Member(_), ..]) if is(list, "containers") => {
+        // A bare `name` would read as that of the object.
+        Some([list, Segment::OnlyItem(_), Segment::Member(field), ..])
+            if is(list, "containers") && field != "name" =>
+        {
             length + 2
         }
         Some(_) | None => length,
@@ -398,6 +401,8 @@ mod tests {
         let one = json!({"spec": {"containers": [{"name": "web", "image": "a"}], "replicas": 1}});
         let new = json!({"spec": {"containers": [{"name": "web", "image": "b"}], "replicas": 2}});
         assert_eq!(named(&one, &new), ["image", "replicas"]);
+        let pod = |name| json!({"containers": [{"name": name, "image": "a", "tty": true, "workingDir": "/"}]});
+        assert!(named(&pod("a"), &pod("b")).iter().all(|label| label.starts_with("containers")));
         let one = json!({"containers": [{"name": "a", "image": 1}, {"name": "b", "image": 1}]});
         let new = json!({"containers": [{"name": "a", "image": 2}, {"name": "b", "image": 2}]});
         assert_eq!(named(&one, &new), ["containers[a].image", "containers[b].image"]);

@@ -137,6 +137,7 @@ impl Report<'_> {
             keeps_long_lines: session.review_columns().is_none(),
             gaps: &gaps,
             gap_summary: gap_summary.as_deref(),
+            broken_files: self.diff.broken_files,
             environments_are_guessed: !self.rules.is_project(),
             detail: self.detail,
             shows_sources: false,

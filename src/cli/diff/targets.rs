@@ -35,6 +35,8 @@ pub(super) struct Side {
 pub(super) struct Discovered {
     files: RepositoryFiles,
     config: Config,
+    /// Whether Flux or Argo CD deploys files of this repository.
+    has_own_applications: bool,
     /// Why applications of Flux or Argo CD could not be followed.
     failure: Option<WorkflowError>,
     /// Which charts are built with other values than their defaults.
@@ -79,12 +81,22 @@ impl Discovered {
 
     /// Adds what the search has to say.
     pub(super) fn report_to(self, diff: &mut Diff) {
+        let mut lone_charts = BTreeSet::new();
         for proposal in diff.drafts.iter().map(|draft| &draft.plan.document().proposal) {
             if let Ok(target) = self.config.target(&proposal.environment, &proposal.target)
                 && let Some(directory) = target.as_directory()
             {
                 diff.assumptions.extend(installers::assumptions(directory, &self.files));
+                if self.has_own_applications && directory.render == Some(Renderer::Helm) {
+                    lone_charts.insert(directory.path.prefix());
+                }
             }
+        }
+        if !lone_charts.is_empty() {
+            diff.assumptions.insert(format!(
+                "these charts are installed, although no rendered application deploys them: {}. They may be turned off, or get another namespace and other values",
+                Vec::from_iter(lone_charts).join(", ")
+            ));
         }
         let unlisted = diff
             .not_understood()
@@ -116,7 +128,10 @@ fn unlisted_manifest(path: &str, files: &RepositoryFiles) -> Option<String> {
     let mut candidates =
         object::KUSTOMIZATION_NAMES.iter().filter_map(|file| resolve(directory, file));
     let kustomization = candidates.find_map(|file| files.text(&file))?;
-    (files.text(path)?.contains("apiVersion") && !kustomization.contains(name))
+    let code = kustomization.lines().filter_map(|line| line.split('#').next());
+    let mut words =
+        code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)));
+    (files.text(path)?.contains("apiVersion") && !words.any(|word| word == name))
         .then(|| format!("{path}, which the kustomization beside it does not list"))
 }
 
@@ -170,10 +185,11 @@ pub(super) fn discover_for_change(
     }
     drop_untouched_modules(&mut config, &changed, &files);
     rules.use_targets(config.clone(), session)?;
+    let has_own_applications = discovery.has_applications_of_own_files();
     let failure = discovery
         .survey_error
         .map(|error| error.because("it is needed to follow the applications of Flux or Argo CD"));
-    Ok(Discovered { files, config, failure, notes: Vec::new(), unbuilt })
+    Ok(Discovered { files, config, has_own_applications, failure, notes: Vec::new(), unbuilt })
 }
 
 /// The rules by which `diff` reviews one change of a history; `None` if its targets cannot be found.

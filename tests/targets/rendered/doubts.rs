@@ -1,7 +1,7 @@
 //! A review states no guess about what is deployed as a fact.
 
 use super::diff::{CLAIM, with_programs, without_project};
-use super::nothing_invented::{application, review};
+use super::nothing_invented::{CHART, application, review};
 use crate::team::requests::team::config_map;
 
 #[test]
@@ -275,7 +275,7 @@ fn applications_of_remote_charts_may_be_applied_one_by_one() {
         team.ok("git checkout -q .; git clean -qfd");
         let (code, text) =
             team.run(&with_programs(&format!("{edit}; cs -q diff --fail-on outage")));
-        assert_eq!(text.contains("BROKEN"), is_broken, "{edit}: {text}");
+        assert_eq!(text.contains("breaks the build"), is_broken, "{edit}: {text}");
         assert!(code != 0 && !text.contains("to destroy"), "{edit}: {text}");
     }
 }
@@ -290,4 +290,32 @@ fn a_variable_may_have_the_value_that_it_replaces() {
         let text = review(&team, "true");
         assert_eq!(text.contains("value that it replaces"), may_be_equal, "{text}");
     }
+}
+
+#[test]
+fn a_chart_that_no_application_deploys_may_be_turned_off() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("a")),
+        ("web/Chart.yaml", CHART),
+        ("web/templates/b.yaml", &config_map("b")),
+        (
+            "web/templates/_helpers.tpl",
+            r#"{{ define "pods" }}{{ lookup "v1" "Pod" "" "" }}{{ end }}"#,
+        ),
+        ("web/templates/NOTES.txt", r#"{{ include "pods" . }}"#),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ web/templates/b.yaml");
+    assert!(text.contains("Assumed: these charts") && !text.contains("lookup"), "{text}");
+}
+
+#[test]
+fn a_root_chart_may_be_in_a_directory_whose_name_no_release_can_have() {
+    let team = without_project(&[
+        ("_Root/Chart.yaml", CHART),
+        ("_Root/templates/app.yaml", &application("path: app")),
+        ("app/a.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {a: one}\n"),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/a.yaml");
+    assert!(text.contains("~ ConfigMap shop/a"), "{text}");
 }

@@ -92,7 +92,7 @@ fn a_comment_has_no_new_value_that_a_template_hashes() {
     let text =
         team.ok(&with_programs("sed -i s/one/two/ web/templates/c.yaml; cs -q diff -o markdown"));
     assert!(
-        text.contains("large") && text.contains("further edits") && !text.contains("zebra"),
+        text.contains("large") && text.contains("may become a Secret") && !text.contains("zebra"),
         "{text}"
     );
 }

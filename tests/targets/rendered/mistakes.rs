@@ -30,7 +30,7 @@ fn a_syntax_error_in_the_only_manifest_has_the_line_of_its_file() {
         let overlay = format!("resources: [two.yaml]\n{setting}\n");
         let team = without_project(&[("app/kustomization.yaml", &overlay), ("app/two.yaml", &two)]);
         let (code, text) = team.run(&with_programs("echo 'a: b: c' >>app/two.yaml; cs -q diff"));
-        assert!(code != 0 && text.contains(place), "{text}");
+        assert!(code != 0 && text.contains("BROKEN") && text.contains(place), "{text}");
     }
 }
 
@@ -174,4 +174,10 @@ fn an_object_twice_breaks_the_build_although_a_base_is_missing() {
         ("app/b.yaml", &config_map("b")),
     ]);
     team.says(&with_programs("cp app/a.yaml app/b.yaml; cs -q diff"), 1, "BROKEN");
+}
+
+#[test]
+fn a_manifest_in_utf_16_is_named_for_its_encoding() {
+    let team = without_project(&[("app/a.yaml", &config_map("a"))]);
+    team.says("iconv -t UTF-16 app/a.yaml >app/b.yaml; cs -q diff", 0, "save it as UTF-8");
 }

@@ -9,6 +9,7 @@ mod clusters;
 mod commands;
 mod diff;
 mod doubts;
+mod every_edit;
 mod gate;
 mod generated;
 mod guards;

@@ -4,7 +4,7 @@ use super::diff::{CLAIM, with_programs, without_project};
 use crate::team::requests::team::{Team, config_map};
 
 pub(super) const CHART: &str = "apiVersion: v2\nname: web\nversion: 1.0.0\n";
-const SIZE: &str =
+pub(super) const SIZE: &str =
     "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {size: '{{ .Values.size }}'}\n";
 
 pub(super) fn application(source: &str) -> String {
@@ -451,19 +451,6 @@ fn the_first_class_of_a_claim_is_refused_only_under_a_condition() {
 }
 
 #[test]
-fn the_edit_of_a_workflow_is_shown_and_changes_no_object() {
-    let team = without_project(&[
-        ("app/a.yaml", &config_map("a")),
-        (".github/workflows/ci.yml", "on: push\n"),
-    ]);
-    let text = review(&team, "echo 'on: pull_request_target' >.github/workflows/ci.yml");
-    assert!(
-        text.starts_with("No object changes") && text.contains("+on: pull_request_target"),
-        "{text}"
-    );
-}
-
-#[test]
 fn an_overlay_that_is_commented_out_is_text() {
     let team = without_project(&[
         ("apps/kustomization.yaml", "namePrefix: shop-\nresources:\n- a.yaml\n# - wiki\n"),
@@ -496,26 +483,4 @@ fn a_second_way_into_a_bootstrapped_directory_is_no_second_cluster() {
     ]);
     let text = review(&team, "rm web/claim.yaml");
     assert!(text.contains("Plan: 1 to destroy"), "{text}");
-}
-
-#[test]
-fn a_new_release_shows_its_values() {
-    let team = without_project(&[
-        ("root/app.yaml", &application("path: web")),
-        ("web/Chart.yaml", CHART),
-        ("web/templates/a.yaml", SIZE),
-    ]);
-    let second = application("path: web, helm: {valueFiles: [../values/b.yaml]}");
-    team.write("root/b.yaml", &second.replace("name: app", "name: b").replace(": shop", ": b"));
-    team.write("values/b.yaml", "size: large\nretention: 30d\n");
-    let text = review(&team, "true");
-    assert!(text.contains("+retention: 30d"), "{text}");
-}
-
-#[test]
-fn a_comment_is_escaped_once() {
-    let team = without_project(&[("app/web.yaml", WEB)]);
-    team.write("app/web.yaml", &WEB.replace("1.0'}]}", "1.1'}]} # 更新（毎週）\u{202e}"));
-    let text = review(&team, "true");
-    assert!(text.contains(r"\u{202e}") && !text.contains(r"\u{5c}"), "{text}");
 }

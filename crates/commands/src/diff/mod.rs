@@ -84,6 +84,8 @@ pub struct Diff {
     pub not_examined: BTreeSet<String>,
     /// Why parts of the change have no review, although they need one.
     pub failures: Vec<WorkflowError>,
+    /// How many of the failures are manifests of plain directories that the change makes unreadable.
+    pub broken_files: usize,
     /// What programs and servers said about applications that cannot be built. Untrusted text.
     pub build_notes: BTreeSet<String>,
     /// How discovered targets were rendered that a program may deploy in another way. Untrusted text.

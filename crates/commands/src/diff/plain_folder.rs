@@ -10,7 +10,7 @@ use countersign_core::document::ids::{Digest, ResourceId};
 use countersign_manifest::document::json::list;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::kustomization::split;
-use countersign_manifest::{Limits, object, read};
+use countersign_manifest::{Limits, object, read, text};
 use countersign_plan::check::directory::edited_objects;
 use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
@@ -27,6 +27,8 @@ pub(super) struct SetAside {
     pub(super) states: BTreeMap<String, ReadState>,
     /// What is wrong with the broken ones.
     pub(super) errors: Vec<WorkflowError>,
+    /// Why a file is not understood, where its author can help that.
+    pub(super) notes: Vec<String>,
 }
 
 /// `plan` stops at a file that no plan can hold. Here the rest still gets its review: such a file
@@ -42,7 +44,7 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
         let path = format!("{}{}", changes.prefix, file.path);
         match plannable(&file, salt.as_deref()) {
             Ok(plannable) => {
-                if plannable.after != file.after {
+                if plannable != file && has_new_secret_values(&file) {
                     set_aside.rewritten.insert(file.path.clone());
                 }
                 changes.files.push(plannable);
@@ -55,6 +57,10 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
                 set_aside.states.insert(path, ReadState::NotDeployed);
             }
             Err(_) => {
+                let bytes = file.after.as_deref().unwrap_or_default();
+                if text::decode(bytes).is_ok() && text::utf8(bytes).is_err() {
+                    set_aside.notes.push(format!("{path}, which is UTF-16; save it as UTF-8"));
+                }
                 set_aside.states.insert(path, ReadState::NotUnderstood);
             }
         }
@@ -148,14 +154,13 @@ fn has_new_secret_values(file: &ChangedFile) -> bool {
     matches!(file.masked(), Err(RequestError::Secrets { .. }))
 }
 
-/// Its Secrets may be the new ones of another file.
-fn is_deleted_with_secret_values(file: &ChangedFile) -> bool {
-    file.after.is_none()
-        && has_new_secret_values(&ChangedFile {
-            before: None,
-            after: file.before.clone(),
-            ..file.clone()
-        })
+/// The Secrets that leave a file may be the new ones of another file.
+fn loses_secret_values(file: &ChangedFile) -> bool {
+    has_new_secret_values(&ChangedFile {
+        before: file.after.clone(),
+        after: file.before.clone(),
+        ..file.clone()
+    })
 }
 
 fn plannable(file: &ChangedFile, salt: Option<&str>) -> Result<ChangedFile, WorkflowError> {
@@ -168,7 +173,7 @@ fn plannable(file: &ChangedFile, salt: Option<&str>) -> Result<ChangedFile, Work
     let mut file = file.clone();
     if let Some(salt) = salt
         && object::is_manifest_name(&file.path)
-        && (has_new_secret_values(&file) || is_deleted_with_secret_values(&file))
+        && (has_new_secret_values(&file) || loses_secret_values(&file))
     {
         // The text without the values would not have the duplicate any more.
         let new_text = String::from_utf8_lossy(file.after.as_deref().unwrap_or_default());

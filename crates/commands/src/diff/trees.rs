@@ -83,6 +83,8 @@ impl<'c> TreeComparer<'c> {
             !of_other_environments.contains(path) && !is_plan_record(&changes.prefix, path)
         });
         diff.paths.extend(set_aside.states);
+        diff.build_notes.extend(set_aside.notes);
+        diff.broken_files = set_aside.errors.len();
         diff.failures.extend(set_aside.errors);
 
         let config = self.rules.config();

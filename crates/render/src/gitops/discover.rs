@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::split;
+use countersign_manifest::names::is_subdomain;
 use countersign_plan::built::records::UnknownCause;
 use countersign_project::config::{DirectoryTarget, HelmOptions, TargetPath};
 use countersign_project::git::ObjectId;
@@ -23,6 +24,7 @@ use super::prune::note_old_argo_cd;
 use super::tree::{Tree, join, locate};
 use super::value::Fields;
 use super::{RenderError, argocd, flux};
+use crate::discovery::names::label;
 
 const MAX_APPLICATIONS: usize = 50_000;
 const MAX_DEPTH: usize = 64;
@@ -266,6 +268,9 @@ impl Context<'_> {
             let values = entry.helm.values.iter().map(file).collect::<Built<_>>();
             let chart = engine.chart(place, inputs)?;
             let name = Some(split(folder).1).filter(|name| !name.is_empty()).unwrap_or("root");
+            // Helm refuses a release that is named after a directory such as `_root`.
+            let valid = label(name).filter(|_| engine.setup.reads_more && !is_subdomain(name));
+            let name = valid.as_ref().map_or(name, |label| label.as_str());
             let name = entry.helm.release.as_deref().unwrap_or(name);
             let mut release = engine.release(name, root.namespace(), &entry.helm);
             release.values = values?;

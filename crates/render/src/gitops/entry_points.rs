@@ -164,9 +164,13 @@ impl Deployment {
         {
             return sourceless.inputs.gaps.first().map(|gap| gap.reason.clone());
         }
-        let gap = self.nodes.iter().find_map(|node| node.inputs.gaps.first());
-        let reason = gap.map_or("it deploys no application", |gap| &gap.reason);
-        (!works && root.inputs.unavailable.is_empty()).then(|| reason.to_owned())
+        let of_root = root.inputs.gaps.first().map(|gap| gap.reason.clone());
+        let of_application = others.iter().find_map(|node| {
+            Some(format!("{}: {}", node.application.id(), node.inputs.gaps.first()?.reason))
+        });
+        let reason =
+            of_root.or(of_application).unwrap_or_else(|| "it deploys no application".to_owned());
+        (!works && root.inputs.unavailable.is_empty()).then_some(reason)
     }
 
     /// The URLs of the objects from which Flux downloads.

@@ -61,6 +61,9 @@ fn without_schemas(change: &Change) -> Change {
         let versions = versions.and_then(Value::as_array_mut).into_iter().flatten();
         for version in versions.filter_map(Value::as_object_mut) {
             version.remove("schema");
+            if change.before.is_null() {
+                version.remove("additionalPrinterColumns");
+            }
         }
     }
     stripped

@@ -334,7 +334,7 @@ pub(super) fn unexplained<'e>(
         comments.push((added_comments(&explained, &values), &edit.path));
         if !shown.is_empty() {
             if may_publish_secret && reading == Reading::PossibleCause && edit.changes_values() {
-                let note = "\\ It has further edits, which may become a Secret: read them in Git.";
+                let note = "\\ Its edits may become a Secret: read them in Git.";
                 shown = vec![DiffLine::Meta(note.to_owned())];
             }
             let diff = FileDiff { lines: shown, ..edit.diff.clone() };

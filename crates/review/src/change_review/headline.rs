@@ -128,6 +128,11 @@ pub(crate) fn headline(
         .or_else(|| shared_value(&entries))
         .or_else(|| about_one(main_change(&entries), &entries))
     else {
+        if context.broken_files > 0 {
+            let files = labels::count(context.broken_files as u64, "manifest");
+            let line = vec![Span::text(format!(": {files} cannot be read after the change."))];
+            return Headline { alarm: Some("BROKEN".to_owned()), line, errors };
+        }
         let line = unrendered_edits(plans, edits, places, context)
             .unwrap_or_else(|| without_rows(plans, context));
         return Headline { line, ..Headline::default() };

@@ -77,6 +77,8 @@ pub struct ChangeContext<'c> {
     pub gaps: &'c [Gap],
     /// A sentence for the first line, if the gaps may hide an effect: `1 file was not understood.`
     pub gap_summary: Option<&'c str>,
+    /// How many manifests of plain directories the change makes unreadable.
+    pub broken_files: usize,
     /// Whether no project names the environments, so that a plan may have a default one.
     pub environments_are_guessed: bool,
     /// The names of folders in the edited paths that are those of environments, such as `staging`.

@@ -260,10 +260,21 @@ impl Description {
 /// What the rules say about this very object, the worst first.
 pub(crate) fn effects(assessment: &Assessment, shown: &[Part]) -> Vec<Line> {
     let mut effects = Vec::new();
-    for reason in assessment.reasons.iter().filter(|reason| is_about_object(reason)) {
+    let reasons = assessment.reasons.iter().filter(|reason| is_about_object(reason));
+    for (_, alike) in
+        super::group_by(reasons.map(|reason| ((&reason.rule, without_field(reason)), reason)))
+    {
+        let Some(reason) = alike.first() else { continue };
+        // A rule that holds for several fields says so once, and the row lists the fields.
+        let has_several_fields = alike.iter().any(|other| other.says != reason.says);
+        let says = if has_several_fields {
+            without_field(reason)
+        } else {
+            without_revisions(reason, shown)
+        };
         let mut words = reason.says.split(|c: char| !c.is_alphabetic());
         let is_hedged = words.any(|word| HEDGES.contains(&word));
-        let mut effect = vec![Span::explanation(without_revisions(reason, shown))];
+        let mut effect = vec![Span::explanation(says)];
         if reason.certainty != Certainty::Certain && !is_hedged {
             effect.insert(0, Span::text("possibly: "));
         }
@@ -272,6 +283,14 @@ pub(crate) fn effects(assessment: &Assessment, shown: &[Part]) -> Vec<Line> {
         }
     }
     effects
+}
+
+/// The explanation of a rule, without the `(field: value)` that is appended for the rule of a field.
+fn without_field(reason: &Reason) -> &str {
+    let parts = reason.says.strip_suffix(')').and_then(|says| says.rsplit_once(" ("));
+    parts
+        .filter(|(_, cause)| cause.contains(": ") && !reason.path.as_str().is_empty())
+        .map_or(&reason.says, |(says, _)| says)
 }
 
 /// The explanation of a rule, without the two versions of a chart or source that a field shows anyway.

@@ -72,7 +72,7 @@ pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Opt
     let mut text = match (count_actions(&built), count_actions(&as_written)) {
         (None, None) => return None,
         (Some(built), None) if is_refused => {
-            format!("Plan: {built}, once the errors are corrected.")
+            format!("Plan: {built}, unless the errors stop that.")
         }
         (Some(built), None) => format!("Plan: {built}."),
         (None, Some(as_written)) => format!("Plan: {as_written}, which no build shows."),

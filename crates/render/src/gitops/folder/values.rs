@@ -18,20 +18,20 @@ pub(super) fn add(
     release: &mut Release,
     inputs: &mut Inputs,
 ) -> Built<()> {
-    let missing = || {
-        Failure::new(format!("`values` names {entry}, which contains no values"))
+    let missing = |fault: &str| {
+        Failure::new(format!("`values` names {entry}, which {fault}"))
             .because("name a file of the project, or FILE#/POINTER")
     };
     let (name, pointer) = entry.split_once('#').unwrap_or((entry, ""));
     let path = locate(&engine.setup.prefix, name)?;
-    let file = inputs.file(tree, &path).map_err(|_| missing())?;
+    let file = inputs.file(tree, &path).map_err(|_| missing("is no file"))?;
     if pointer.is_empty() {
         release.values.push(file);
         return Ok(());
     }
     let documents = parse_documents(&path, engine.bytes(&file)?)?;
     let embedded = documents.iter().find_map(|document| document.value.pointer(pointer));
-    let embedded = embedded.ok_or_else(missing)?;
+    let embedded = embedded.ok_or_else(|| missing("contains no values"))?;
     match embedded.as_array() {
         Some(parameters) => release.parameters.extend(parameters.iter().filter_map(flag)),
         None => release.values.push(Blob::new(plain(embedded))),

@@ -20,6 +20,15 @@ static REVISION: LazyLock<Option<Regex>> =
 /// Turns loaded files into that copy. Returns false if the chart has neither.
 pub(in crate::gitops) fn make_lookups_fail(files: &mut Files) -> bool {
     let Some((lookup, revision)) = LOOKUP.as_ref().zip(REVISION.as_ref()) else { return false };
+    // The notes are no object, but may call a helper that looks something up.
+    for (_, notes) in files.iter_mut().filter(|(path, _)| path.ends_with("templates/NOTES.txt")) {
+        let text = String::from_utf8_lossy(notes.loaded().unwrap_or_default());
+        let mut actions =
+            text.split("{{").map(|action| action.trim_start_matches('-').trim_start());
+        if !actions.any(|action| action.starts_with("define") || action.starts_with("block")) {
+            *notes = Blob::new(String::new());
+        }
+    }
     let mut is_changed = false;
     for (_, blob) in files.iter_mut().filter(|(path, _)| !path.ends_with("NOTES.txt")) {
         let text = blob.loaded().and_then(|bytes| str::from_utf8(bytes).ok());

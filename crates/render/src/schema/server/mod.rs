@@ -77,7 +77,8 @@ pub(crate) fn moved_volume(before: &Value, after: &Value) -> Option<Mismatch> {
     // The server lets a beta label give way to the stable one.
     let may_pass = all_strings(old).chain(all_strings(new)).any(is_placeholder)
         || all_strings(old).any(|label| label.contains("beta.kubernetes.io/"));
-    (is_volume && old != new && !may_pass).then(|| {
+    // An empty list equals an absent one.
+    (is_volume && all_strings(old).ne(all_strings(new)) && !may_pass).then(|| {
         let hint = "give the volume a new name, or have it deleted and created again";
         Mismatch::new(to_pointer(AFFINITY), "is immutable once it is set", hint)
     })

@@ -1,0 +1,40 @@
+//! A review shows the edits that no row has.
+
+use super::diff::without_project;
+use super::nothing_invented::{CHART, SIZE, WEB, application, review};
+use crate::team::requests::team::config_map;
+
+#[test]
+fn the_edit_of_a_workflow_is_shown_and_changes_no_object() {
+    let team = without_project(&[
+        ("app/a.yaml", &config_map("a")),
+        (".github/workflows/ci.yml", "on: push\n"),
+    ]);
+    let text = review(&team, "echo 'on: pull_request_target' >.github/workflows/ci.yml");
+    assert!(
+        text.starts_with("No object changes") && text.contains("+on: pull_request_target"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_new_release_shows_its_values() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: web")),
+        ("web/Chart.yaml", CHART),
+        ("web/templates/a.yaml", SIZE),
+    ]);
+    let second = application("path: web, helm: {valueFiles: [../values/b.yaml]}");
+    team.write("root/b.yaml", &second.replace("name: app", "name: b").replace(": shop", ": b"));
+    team.write("values/b.yaml", "size: large\nretention: 30d\n");
+    let text = review(&team, "true");
+    assert!(text.contains("+retention: 30d"), "{text}");
+}
+
+#[test]
+fn a_comment_is_escaped_once() {
+    let team = without_project(&[("app/web.yaml", WEB)]);
+    team.write("app/web.yaml", &WEB.replace("1.0'}]}", "1.1'}]} # 更新（毎週）\u{202e}"));
+    let text = review(&team, "true");
+    assert!(text.contains(r"\u{202e}") && !text.contains(r"\u{5c}"), "{text}");
+}
