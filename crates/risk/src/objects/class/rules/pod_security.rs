@@ -98,7 +98,11 @@ fn predecessor_on_host<'a>(context: &RuleContext<'a>, pod: &Value) -> Option<&'a
     }
     let own = &context.case.id;
     let deleted = KINDS.into_iter().flat_map(|kind| context.plan().deletions(kind));
-    deleted.filter(|old| old.id.namespace == own.namespace).find_map(|old| {
+    // A Job with a random name runs again with each upgrade of its chart.
+    let earlier_runs = context.plan().deletions("Job").filter(|old| {
+        own.kind == "Job" && [own, &old.id].iter().all(|id| id.name.starts_with("unknown--varies-"))
+    });
+    deleted.chain(earlier_runs).filter(|old| old.id.namespace == own.namespace).find_map(|old| {
         let old_pod = template(&old.id.group, &old.id.kind, old.before)?;
         let has_same_images = super::workload::images(old_pod) == super::workload::images(pod);
         (old.id.name == own.name || has_same_images).then_some(old_pod)

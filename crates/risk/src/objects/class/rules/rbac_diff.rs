@@ -29,6 +29,8 @@ pub(in crate::objects::class) struct AddedPermissions {
     escalation: Option<String>,
     /// The first that reads one Secret by its name.
     named_secret: Option<String>,
+    /// The first for all resources of an operator. Nobody knows what those allow, so it counts as a takeover.
+    unknown_resources: Option<String>,
 }
 
 /// How far the permissions of a role reach.
@@ -49,6 +51,10 @@ impl Reach {
 impl AddedPermissions {
     /// The first that is enough to take over. Applications read their own Secrets by name all the time.
     pub(super) fn takeover(&self, reach: Reach) -> Option<&String> {
+        self.known_takeover(reach).or(self.unknown_resources.as_ref())
+    }
+
+    pub(super) fn known_takeover(&self, reach: Reach) -> Option<&String> {
         self.escalation.as_ref().or(self.named_secret.as_ref().filter(|_| reach == Reach::Wide))
     }
 
@@ -75,7 +81,7 @@ fn describe(held: &[Value], group: &str, resource: &str, verb: &str, name: Optio
         }
         // The resources of an operator can have the names of others, such as `services`.
         (group, resource)
-            if (group.contains('.') && !group.ends_with(".k8s.io"))
+            if is_of_operator(group)
                 || SECOND_GROUPS.contains(&group)
                 || is_held_in_other_group =>
         {
@@ -87,6 +93,10 @@ fn describe(held: &[Value], group: &str, resource: &str, verb: &str, name: Optio
         Some(name) => format!("{permission} named {}", quote::name(name)),
         None => permission,
     }
+}
+
+fn is_of_operator(group: &str) -> bool {
+    group.contains('.') && !group.ends_with(".k8s.io")
 }
 
 fn strings_at<'a>(rule: &'a Value, pointer: &str) -> Vec<&'a str> {
@@ -136,7 +146,11 @@ pub(in crate::objects::class) fn added_permissions(
                         if is_takeover && is_one_secret {
                             found.named_secret.get_or_insert_with(says);
                         }
-                        found.add(is_takeover && !is_one_secret, says);
+                        let is_unknown = *resource == "*" && is_of_operator(group);
+                        if is_takeover && is_unknown {
+                            found.unknown_resources.get_or_insert_with(says);
+                        }
+                        found.add(is_takeover && !is_one_secret && !is_unknown, says);
                     }
                 }
             }
@@ -292,6 +306,16 @@ mod tests {
             "get jobs of batch"
         );
         assert_eq!(added_permissions(&[], &rules("batch")).first.unwrap(), "get jobs");
+    }
+
+    #[test]
+    fn all_resources_of_an_operator_count_as_a_takeover_that_is_not_known() {
+        let rules =
+            [json!({"apiGroups": ["shop.example"], "resources": ["*"], "verbs": ["create"]})];
+        let added = added_permissions(&[], &rules);
+        assert!(
+            added.takeover(Reach::Wide).is_some() && added.known_takeover(Reach::Wide).is_none()
+        );
     }
 
     #[test]
