@@ -21,6 +21,7 @@ mod one_planner;
 mod one_review;
 mod overlays;
 mod previews;
+mod random_values;
 mod review_rules;
 mod warnings;
 mod whole_story;

@@ -120,13 +120,17 @@ impl<'d> Describer<'d> {
                     .effects
                     .insert(1, vec![Span::text("unless its old owner deletes it first")]);
             }
-        } else if has_varying_values && item.verb == Verb::Update && description.parts.is_empty() {
+        } else if has_varying_values
+            && item.verb == Verb::Update
+            && description.parts.is_empty()
+            && !surely_changes_pods(original)
+        {
             if description.restart != Restart::None || item.class >= Class::Outage {
                 description.restart = Restart::None;
                 if item.class < Class::Outage && description.risk.flags.is_empty() {
                     description.effects = vec![vec![Span::text("may restart")]];
                 }
-                let note = "It changes only if a value that is random or looked up changes.";
+                let note = "That depends on values that are random or looked up.";
                 description.parts.push(Part::Note(vec![Span::text(note)]));
             } else {
                 // The rules have taken two placeholders for a change.
@@ -160,11 +164,9 @@ impl<'d> Describer<'d> {
     /// Takes out the fields that are random on both sides, and returns whether there was one.
     fn drop_varying_fields(&self, change: &Change, parts: &mut Vec<Part>) -> bool {
         let count = parts.len();
-        let varies = |field: &FieldView| {
-            let sides = [&change.before, &change.after];
-            sides.iter().all(|side| side.pointer(field.path.as_str()).is_some_and(is_varying))
-        };
-        parts.retain(|part| self.is_full() || !part.field().is_some_and(varies));
+        parts.retain(|part| {
+            self.is_full() || !part.field().is_some_and(|field| varies(change, field))
+        });
         parts.len() < count
     }
 
@@ -365,4 +367,17 @@ fn only_gets_variables(description: &Description) -> bool {
     };
     description.fields().next().is_some()
         && description.fields().all(|field| may_be_equal(field) == Some(true))
+}
+
+/// Whether a field is random on both sides.
+fn varies(change: &Change, field: &FieldView) -> bool {
+    let sides = [&change.before, &change.after];
+    sides.iter().all(|side| side.pointer(field.path.as_str()).is_some_and(is_varying))
+}
+
+/// Beside a random checksum, another one or a version label may restart the pods anyway.
+fn surely_changes_pods(change: &Change) -> bool {
+    changed_fields(change).iter().any(|field| {
+        field.path.as_str().starts_with("/spec/template/metadata/") && !varies(change, field)
+    })
 }

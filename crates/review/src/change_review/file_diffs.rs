@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use countersign_manifest::kustomization::split;
 use countersign_plan::diff::{self, Side};
 
 use super::edits::Edit;
@@ -158,8 +159,10 @@ fn diff_of_move(old: &Edit, new: &Edit) -> FileDiff {
     // A note says, for example, that the file is executable.
     let notes = new.diff.lines.iter().filter(|line| matches!(line, DiffLine::Meta(_)));
     lines.extend(notes.filter(|note| !old.diff.lines.contains(note)).cloned());
+    // Otherwise the two may only be alike, as files of one kind are.
+    let has_moved = has_same_content(old, new) || split(&old.path).1 == split(&new.path).1;
     let title = vec![
-        Span::text("Moved: "),
+        Span::text(if has_moved { "Moved: " } else { "Deleted, and a similar file is new: " }),
         Span::name(&old.path),
         Span::text(" -> "),
         Span::name(&new.path),

@@ -1,0 +1,44 @@
+//! A random value of a chart neither hides a change nor passes for one.
+
+use serde_json::json;
+
+use super::diff::without_project;
+use super::nothing_invented::{CHART, application, review};
+use crate::team::requests::team::{Team, config_map};
+
+fn with_template(template: &str) -> Team {
+    without_project(&[
+        ("root/app.yaml", &application("path: web")),
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "size: small\n"),
+        ("web/templates/a.yaml", &config_map("a")),
+        ("web/templates/b.yaml", template),
+    ])
+}
+
+#[test]
+fn a_checksum_restarts_pods_beside_a_random_one() {
+    let sums = json!({"checksum/a": "{{ randAlpha 9 | sha256sum }}", "checksum/b": "{{ sha256sum .Values.size }}"});
+    let pod = json!({"metadata": {"labels": {"app": "web"}, "annotations": sums},
+        "spec": {"containers": [{"name": "web", "image": "web:1"}]}});
+    let workload = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
+        "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": pod}});
+    let team = with_template(&workload.to_string());
+    let text = review(&team, "sed -i s/one/two/ web/templates/a.yaml");
+    assert!(text.contains("may restart") && !text.contains("restarts"), "{text}");
+    let text = review(&team, "sed -i s/small/large/ web/values.yaml");
+    assert!(text.contains("restarts") && !text.contains("may restart"), "{text}");
+}
+
+#[test]
+fn a_job_with_a_random_name_is_compared_with_its_last_run() {
+    let container = json!({"name": "a", "image": "web:1", "command": ["{{ .Values.size }}"], "securityContext": {"privileged": true}});
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "init-{{ uuidv4 }}"},
+        "spec": {"template": {"spec": {"restartPolicy": "Never", "containers": [container]}}}});
+    let team = with_template(&job.to_string());
+    team.ok("sed -i 's/spec: {/&syncPolicy: {automated: {prune: true}}, /' root/app.yaml; git commit -qam prune");
+    let text = review(&team, "sed -i s/one/two/ web/templates/a.yaml");
+    assert!(!text.contains("DENIED"), "{text}");
+    let text = review(&team, "sed -i s/small/large/ web/values.yaml");
+    assert!(text.contains("DENIED"), "{text}");
+}
