@@ -234,6 +234,6 @@ fn entry_point(target: &Target) -> Option<&TargetPath> {
     directory.render?.is_controller().then_some(&directory.path)
 }
 
-fn entry_points(config: &Config) -> impl Iterator<Item = &TargetPath> {
+pub(super) fn entry_points(config: &Config) -> impl Iterator<Item = &TargetPath> {
     config.all_targets().filter_map(|(.., target)| entry_point(target))
 }

@@ -35,8 +35,6 @@ pub(super) struct Side {
 pub(super) struct Discovered {
     files: RepositoryFiles,
     config: Config,
-    /// Whether Flux or Argo CD deploys files of this repository.
-    has_own_applications: bool,
     /// Why applications of Flux or Argo CD could not be followed.
     failure: Option<WorkflowError>,
     /// Which charts are built with other values than their defaults.
@@ -87,12 +85,12 @@ impl Discovered {
                 && let Some(directory) = target.as_directory()
             {
                 diff.assumptions.extend(installers::assumptions(directory, &self.files));
-                if self.has_own_applications && directory.render == Some(Renderer::Helm) {
+                if directory.render == Some(Renderer::Helm) {
                     lone_charts.insert(directory.path.prefix());
                 }
             }
         }
-        if !lone_charts.is_empty() {
+        if !lone_charts.is_empty() && removed_targets::entry_points(&self.config).next().is_some() {
             diff.assumptions.insert(format!(
                 "these charts are installed, although no rendered application deploys them: {}. They may be turned off, or get another namespace and other values",
                 Vec::from_iter(lone_charts).join(", ")
@@ -125,14 +123,20 @@ fn unlisted_manifest(path: &str, files: &RepositoryFiles) -> Option<String> {
     if !object::is_manifest_name(name) || object::is_kustomization_name(name) {
         return None;
     }
-    let mut candidates =
-        object::KUSTOMIZATION_NAMES.iter().filter_map(|file| resolve(directory, file));
-    let kustomization = candidates.find_map(|file| files.text(&file))?;
-    let code = kustomization.lines().filter_map(|line| line.split('#').next());
+    let beside = kustomization_in(directory, files)?;
+    // One further up may have it as a patch.
+    let above =
+        ancestors_and_root(directory).skip(1).filter_map(|above| kustomization_in(above, files));
+    let kustomizations = Vec::from_iter(above.chain([beside])).join("\n");
+    let code = kustomizations.lines().filter_map(|line| line.split('#').next());
     let mut words =
         code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)));
     (files.text(path)?.contains("apiVersion") && !words.any(|word| word == name))
         .then(|| format!("{path}, which the kustomization beside it does not list"))
+}
+
+fn kustomization_in(directory: &str, files: &RepositoryFiles) -> Option<String> {
+    object::KUSTOMIZATION_NAMES.iter().find_map(|name| files.text(&resolve(directory, name)?))
 }
 
 /// Names the HelmReleases that change in a folder which is built without following them.
@@ -185,11 +189,10 @@ pub(super) fn discover_for_change(
     }
     drop_untouched_modules(&mut config, &changed, &files);
     rules.use_targets(config.clone(), session)?;
-    let has_own_applications = discovery.has_applications_of_own_files();
     let failure = discovery
         .survey_error
         .map(|error| error.because("it is needed to follow the applications of Flux or Argo CD"));
-    Ok(Discovered { files, config, has_own_applications, failure, notes: Vec::new(), unbuilt })
+    Ok(Discovered { files, config, failure, notes: Vec::new(), unbuilt })
 }
 
 /// The rules by which `diff` reviews one change of a history; `None` if its targets cannot be found.
@@ -311,8 +314,7 @@ fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
         return false;
     }
     ancestors_and_root(directory).skip(1).any(|above| {
-        let mut paths = object::KUSTOMIZATION_NAMES.iter().filter_map(|file| resolve(above, file));
-        let text = paths.find_map(|path| files.text(&path)).unwrap_or_default();
+        let text = kustomization_in(above, files).unwrap_or_default();
         let mut items = text
             .lines()
             .filter_map(|line| line.trim().strip_prefix('#')?.trim().strip_prefix("- "));

@@ -1,6 +1,6 @@
 //! A review states no guess about what is deployed as a fact.
 
-use super::diff::{CLAIM, with_programs, without_project};
+use super::diff::{CLAIM, FLUX, with_programs, without_project};
 use super::nothing_invented::{CHART, application, review};
 use crate::team::requests::team::config_map;
 
@@ -318,4 +318,18 @@ fn a_root_chart_may_be_in_a_directory_whose_name_no_release_can_have() {
     ]);
     let text = review(&team, "sed -i s/one/two/ app/a.yaml");
     assert!(text.contains("~ ConfigMap shop/a"), "{text}");
+}
+
+#[test]
+fn the_files_of_flux_may_name_their_own_directory_as_the_root() {
+    let root = FLUX.replace("name: app", "name: flux-system").replace("./app", "./flux-system");
+    let team = without_project(&[
+        ("flux-system/kustomization.yaml", "resources: [gotk-sync.yaml, app.yaml]\n"),
+        ("flux-system/gotk-sync.yaml", &root),
+        ("flux-system/app.yaml", FLUX),
+        ("app/claim.yaml", CLAIM),
+        ("notes/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "sed -i s/uploads/pictures/ app/claim.yaml");
+    assert!(text.starts_with("DATA-LOSS") && !text.contains("Not "), "{text}");
 }

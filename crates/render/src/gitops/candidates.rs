@@ -89,7 +89,9 @@ impl Engine {
             }
             for mark in marks {
                 let mut folder = split(&mark).0;
-                if controller == Renderer::Flux {
+                if controller == Renderer::Flux
+                    && !(self.setup.reads_more && is_own_root(folder, tree))
+                {
                     folder = root_above(folder, &instance_roots, tree);
                 }
                 // The kustomization of a root may leave out the files that say where Flux starts.
@@ -117,6 +119,14 @@ fn instance_roots(tree: &Tree) -> BTreeSet<String> {
         roots.extend(folders.filter(|folder| !folder.is_empty() && is_within(file, folder)));
     }
     roots
+}
+
+/// Whether the files of `flux bootstrap` point at their own folder, instead of the one above it.
+fn is_own_root(folder: &str, tree: &Tree) -> bool {
+    objects_in(&join(folder, "gotk-sync.yaml"), tree).iter().any(|object| {
+        Kind::of(object) == Some(Kind::Kustomization)
+            && locate("", object.text("spec/path")).is_ok_and(|path| path == folder)
+    })
 }
 
 /// The folder that Flux is known to start from to reach this one, or else this one.

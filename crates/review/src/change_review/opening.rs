@@ -218,7 +218,8 @@ fn short_step(old: &str, new: &str) -> Option<Line> {
 /// The chart and its two versions, from the label `helm.sh/chart: NAME-VERSION`.
 fn chart_step(object: &ObjectChange) -> Option<VersionStep<'_>> {
     let [old, new] = [&object.change.before, &object.change.after].map(|side| {
-        let label = text(side, "/metadata/labels/helm.sh~1chart");
+        let labels = ["/metadata/labels/helm.sh~1chart", "/metadata/labels/chart"];
+        let label = labels.into_iter().map(|at| text(side, at)).find(|label| !label.is_empty())?;
         let mut splits = label
             .match_indices('-')
             .filter_map(|(dash, _)| label.get(..dash).zip(label.get(dash + 1..)));
