@@ -38,3 +38,17 @@ fn a_comment_is_escaped_once() {
     let text = review(&team, "true");
     assert!(text.contains(r"\u{202e}") && !text.contains(r"\u{5c}"), "{text}");
 }
+
+#[test]
+fn an_unchanged_secret_hides_no_other_edit_of_its_file() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\nstringData: {a: Zq81first}\n";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("a")),
+        ("other/b.yaml", &format!("{secret}---\n{}---\n{secret}", config_map("b"))),
+    ]);
+    for (edit, is_shown) in [("s/one/two/", true), ("s/first/second/", false)] {
+        let text = review(&team, &format!("sed -i {edit} other/b.yaml"));
+        assert!(text.contains("two") == is_shown && !text.contains("Zq81"), "{text}");
+    }
+}

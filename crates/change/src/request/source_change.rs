@@ -4,10 +4,14 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use countersign_core::document::source_edit::{SourceContent, SourceEdit};
+use countersign_manifest::object::is_manifest_name;
 use countersign_plan::source_diff::{self, SourceText};
-use countersign_verify::path_change::PathChange;
+use countersign_verify::path_change::{PathChange, Version};
 
 use super::source_secrets::{Secrecy, is_secret_as_a_whole};
+
+const SEPARATOR: &str = "\n---\n";
+const KEPT_SECRET: &str = "(hidden document, unchanged)";
 
 /// How the edits of one change are written.
 #[derive(Debug, Default)]
@@ -51,6 +55,36 @@ impl SourceChange {
         SourceEdit { content, ..whole }
     }
 
+    /// The change without its unchanged Secrets, which would hide the edits of the other documents in
+    /// their file. No plan can hold the result.
+    #[must_use]
+    pub fn without_kept_secrets(self) -> Self {
+        let texts = self.texts().filter(|_| is_manifest_name(&self.path));
+        let Some([before, after]) = texts else { return self };
+        let [old, new] = [before, after].map(|text| Vec::from_iter(text.split(SEPARATOR)));
+        let [old_secrets, new_secrets] = [&old, &new].map(|documents| {
+            Vec::from_iter(documents.iter().filter(|document| is_secret_as_a_whole(document)))
+        });
+        if old_secrets.is_empty() || old_secrets != new_secrets {
+            return self;
+        }
+        let hide = |version: &Option<Version>, documents: &[&str]| {
+            let shown = documents.iter().map(|document| {
+                if is_secret_as_a_whole(document) { KEPT_SECRET } else { document }
+            });
+            Some(Version {
+                kind: version.as_ref()?.kind,
+                bytes: Vec::from_iter(shown).join(SEPARATOR).into(),
+            })
+        };
+        let versions = PathChange {
+            path: self.path.clone(),
+            before: hide(&self.before, &old),
+            after: hide(&self.after, &new),
+        };
+        Self { versions: Arc::new(versions), style: self.style }
+    }
+
     /// The part of the change that is left after those of `edits` that fit; `None` if they are all of it.
     pub fn remainder_after(&self, edits: &[&SourceEdit]) -> Option<Self> {
         if self.is_result_of(edits) {
@@ -64,7 +98,6 @@ impl SourceChange {
 #[cfg(test)]
 mod tests {
     use countersign_core::document::source_edit::{SourceKind, SourceLine};
-    use countersign_verify::path_change::Version;
 
     use super::*;
 

@@ -45,6 +45,9 @@ impl Drafter<'_> {
         let (environment, name) = part.target();
         let target = self.rules.config().target(&environment, &name).ok();
         match target.and_then(|target| target.source_folder()) {
+            Some(folder) if target.is_some_and(|target| target.render_settings().is_some()) => {
+                error.because(format!("in what target {name} renders from {folder}/"))
+            }
             Some(folder) => error.because(format!("in target {name}, {folder}/")),
             None => error,
         }

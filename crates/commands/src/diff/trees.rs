@@ -322,7 +322,7 @@ fn unplanned_files(changes: &ChangeSet, texts: &[TextChange], diff: &Diff) -> Ve
     for file in &changes.files {
         files.remove(&format!("{}{}", changes.prefix, file.path));
     }
-    files.into_values().collect()
+    files.into_values().map(SourceChange::without_kept_secrets).collect()
 }
 
 fn is_workflow(path: &str) -> bool {
