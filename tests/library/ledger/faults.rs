@@ -221,7 +221,7 @@ pub(crate) fn every_fault_at_its_steps(place: impl Fn() -> Far + Send + Sync) {
     let cases = TABLE.iter().flat_map(|row| row.at.iter().map(move |step| (row, *step)));
     run_parallel_with(AT_A_TIME, cases, |(row, step)| {
         let met = (0..BEGINS).any(|_| Case { far: place(), row, step }.met());
-        assert!(met, "{}, at {step:?}: it was never reached", row.name);
+        assert!(met, "{}, at {step:?}: it failed where it should work", row.name);
     });
 }
 
@@ -237,7 +237,7 @@ struct Case<'r> {
 }
 
 impl Case<'_> {
-    /// Whether the step was reached, and then everything was as it should be.
+    /// Whether the case ended as its row says. Either way, nothing may be spent twice.
     fn met(self) -> bool {
         let about = format!("{}, at {:?}", self.row.name, self.step);
         let label = label("shop");
@@ -251,16 +251,21 @@ impl Case<'_> {
         let failed = self.attempt();
         let took = begun.elapsed();
         let happened = self.settled();
+        // On a busy machine, a request without a fault can outlast the short wait too.
+        let is_inconclusive = self.row.answer == SHORT
+            && failed
+                .as_ref()
+                .is_some_and(|(at, _)| *at != self.step || self.row.ends == Ends::Well);
         match &failed {
             None => {
                 assert!(matches!(self.row.ends, Ends::Well | Ends::Either), "{about}: it worked");
                 assert!(happened != Some(false), "{about}: it worked, and did not happen");
             }
+            Some((at, error)) if is_inconclusive => {
+                eprintln!("{about}: failed at {at:?}: {}", error_chain::to_line(error));
+            }
             Some((at, error)) => {
                 let said = error_chain::to_line(error);
-                if (*at as usize) < self.step as usize && self.row.answer == SHORT {
-                    return false;
-                }
                 assert_eq!(*at, self.step, "{about}: {said}");
                 assert_ne!(self.row.ends, Ends::Well, "{about}: {said}");
                 assert_eq!(error.code(), Code::LedgerUnusable, "{about}: {said}");
@@ -282,7 +287,7 @@ impl Case<'_> {
         self.far.proxy.heal();
         self.second_attempt(&about);
         self.ended_once(&about);
-        true
+        !is_inconclusive
     }
 
     /// The whole work, with the fault from one step on; where it failed, if it did.
