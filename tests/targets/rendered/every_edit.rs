@@ -52,3 +52,17 @@ fn an_unchanged_secret_hides_no_other_edit_of_its_file() {
         assert!(text.contains("two") == is_shown && !text.contains("Zq81"), "{text}");
     }
 }
+
+#[test]
+fn a_copy_of_an_unchanged_secret_stays_hidden() {
+    for value in ["stringData: {a: zebra}", "data: {a: emVicmE=}"] {
+        let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: a}}\n{value}\n");
+        let team = without_project(&[
+            ("root/app.yaml", &application("path: app")),
+            ("app/a.yaml", &config_map("a")),
+            ("other/b.yaml", &format!("{secret}---\n{}", config_map("b"))),
+        ]);
+        let text = review(&team, "sed -i s/one/zebra/ other/b.yaml");
+        assert!(text.contains("one") && !text.contains("zebra"), "{text}");
+    }
+}

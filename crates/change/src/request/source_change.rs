@@ -63,11 +63,14 @@ impl SourceChange {
         let Some([before, after]) = texts else { return self };
         let [old, new] = [before, after].map(|text| Vec::from_iter(text.split(SEPARATOR)));
         let [old_secrets, new_secrets] = [&old, &new].map(|documents| {
-            Vec::from_iter(documents.iter().filter(|document| is_secret_as_a_whole(document)))
+            Vec::from_iter(
+                documents.iter().copied().filter(|document| is_secret_as_a_whole(document)),
+            )
         });
         if old_secrets.is_empty() || old_secrets != new_secrets {
             return self;
         }
+        let Some(secrecy) = self.style.secrecy.with_values_of(&old_secrets) else { return self };
         let hide = |version: &Option<Version>, documents: &[&str]| {
             let shown = documents.iter().map(|document| {
                 if is_secret_as_a_whole(document) { KEPT_SECRET } else { document }
@@ -82,7 +85,8 @@ impl SourceChange {
             before: hide(&self.before, &old),
             after: hide(&self.after, &new),
         };
-        Self { versions: Arc::new(versions), style: self.style }
+        let style = EditStyle { secrecy, has_places: self.style.has_places };
+        Self { versions: Arc::new(versions), style: Arc::new(style) }
     }
 
     /// The part of the change that is left after those of `edits` that fit; `None` if they are all of it.

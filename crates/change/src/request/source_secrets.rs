@@ -10,7 +10,8 @@ use countersign_manifest::object::is_kustomization_name;
 use countersign_manifest::{Limits, read, secret_values};
 use countersign_project::config::Config;
 use countersign_project::secrets::declared::{DeclaredSecrets, is_hcl_file};
-use countersign_project::secrets::{Detector, Field, Genre, text};
+use countersign_project::secrets::{Detector, Field, Genre, text, values};
+use countersign_render::gitops;
 use regex::Regex;
 use serde_json::Value;
 
@@ -115,8 +116,10 @@ impl ChangeSet {
 }
 
 /// What counts as a secret in the sources of one change.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Secrecy {
+    /// The lines of secret values that were taken out of the text.
+    removed_lines: BTreeSet<String>,
     declared: DeclaredSecrets,
     not_secret: BTreeSet<String>,
 }
@@ -129,12 +132,30 @@ impl std::fmt::Debug for Secrecy {
 
 impl Secrecy {
     pub(super) fn new(declared: DeclaredSecrets, config: &Config) -> Self {
-        Self { declared, not_secret: config.not_secret() }
+        Self { removed_lines: BTreeSet::new(), declared, not_secret: config.not_secret() }
+    }
+
+    /// Also finds the copies of the values of these Secrets. `None` if their values cannot be told.
+    pub(super) fn with_values_of(&self, secrets: &[&str]) -> Option<Self> {
+        let mut secrecy = self.clone();
+        for text in secrets {
+            for document in read::documents(text, &Limits::default()).ok()? {
+                let found = gitops::secret_values(&document.value);
+                if found.is_empty() && !document.value.is_null() {
+                    return None;
+                }
+                let lines = found.iter().flat_map(|value| value.lines()).map(str::trim);
+                secrecy
+                    .removed_lines
+                    .extend(lines.filter(|line| !values::is_common(line)).map(str::to_owned));
+            }
+        }
+        Some(secrecy)
     }
 
     /// The byte ranges of the secrets in the text of a file, sorted and disjoint.
     pub(super) fn ranges_in(&self, path: &str, source: &str) -> Vec<Range<usize>> {
-        let mut parsed = BTreeSet::new();
+        let mut parsed = self.removed_lines.clone();
         for document in read::documents(source, &Limits::default()).unwrap_or_default() {
             Detector::new(&self.not_secret).for_each_secret(
                 &Field::ROOT,
