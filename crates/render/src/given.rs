@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::diagnostic::Problem;
 use countersign_manifest::document::operation::ResourceRef;
-use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::{Limits, bookkeeping, emit, object, read, text};
 use countersign_plan::built::secrets;
 use serde_json::{Value, json};
 
 use crate::gitops::make_plannable;
+use crate::hidden_secrets::stored_data;
 use crate::{Manifests, RenderError, objects};
 
 /// The member that a Secret has while its digest is taken.
@@ -103,11 +103,9 @@ fn hide_values(value: &mut Value, salt: &str) {
 /// The value of [`secrets::KEY_DIGESTS`], from which a review names the keys that change.
 fn key_digests(secret: &Value, salt: &str) -> String {
     let mut entries = Vec::new();
-    for field in SECRET_DATA_FIELDS {
-        for (key, value) in secret.get(field).and_then(Value::as_object).into_iter().flatten() {
-            let digest = Digest::of(json!([salt, field, key, value]).to_string().as_bytes());
-            entries.push(format!("{digest}/{key}"));
-        }
+    for (key, value) in stored_data(secret) {
+        let digest = Digest::of(json!([salt, key, value]).to_string().as_bytes());
+        entries.push(format!("{digest}/{key}"));
     }
     entries.join(" ")
 }

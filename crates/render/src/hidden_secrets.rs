@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::ComparedSecret;
 use countersign_manifest::document::json::members;
@@ -35,20 +37,36 @@ impl HiddenSecret {
         // The annotation of `kubectl apply` repeats the values, and is hidden too.
         let applied = annotation(secret, "kubectl.kubernetes.io/last-applied-configuration");
         values.insert("metadata".to_owned(), applied.into());
-        let mut varying_keys = BTreeSet::new();
-        for field in SECRET_DATA_FIELDS {
-            let Some(Value::Object(entries)) = values.get_mut(field) else { continue };
-            entries.retain(|_, value| !is_varying(value));
-            let all = members(secret.get(field).unwrap_or(&Value::Null), "");
-            varying_keys
-                .extend(all.filter(|(_, value)| is_varying(value)).map(|(key, _)| key.to_owned()));
-        }
+        values.retain(|field, _| !SECRET_DATA_FIELDS.contains(&field.as_str()));
+        let mut data = stored_data(secret);
+        let varying_keys =
+            data.extract_if(.., |_, value| is_varying(value)).map(|(key, _)| key).collect();
         Self {
             digest: format!("sha256:{}", digest(secret)),
-            of_values: digest(&values),
+            of_values: digest(&(values, data)),
             varying_keys,
         }
     }
+}
+
+/// The `data` that the API server makes of a Secret's `data` and `stringData`. Random values stay as they are.
+pub(crate) fn stored_data(secret: &Value) -> BTreeMap<String, Value> {
+    let mut data =
+        members(secret, "/data").map(|(key, value)| (key.to_owned(), value.clone())).collect_map();
+    for (key, value) in members(secret, "/stringData") {
+        let text = value.as_str().filter(|_| !is_varying(value));
+        data.insert(
+            key.to_owned(),
+            text.map_or_else(|| value.clone(), |text| STANDARD.encode(text).into()),
+        );
+    }
+    for value in data.values_mut() {
+        // Kustomize wraps long values.
+        if let Value::String(encoded) = value {
+            encoded.retain(|letter| letter != '\n');
+        }
+    }
+    data
 }
 
 /// Compares each Secret whose file differs between two builds.

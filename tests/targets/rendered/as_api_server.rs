@@ -88,7 +88,7 @@ fn built_in_objects() -> Vec<Value> {
 }
 
 /// Objects before and after an edit that the server takes only in some states.
-fn conditionally_immutable_objects() -> [(Value, Value); 4] {
+fn conditionally_immutable_objects() -> [(Value, Value); 6] {
     let volume = |name: &str, label: &str| {
         let term =
             json!({"matchExpressions": [{"key": label, "operator": "In", "values": ["north"]}]});
@@ -101,11 +101,18 @@ fn conditionally_immutable_objects() -> [(Value, Value); 4] {
         let metadata = json!({"name": format!("is-{is_immutable}"), "namespace": "shop"});
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "immutable": is_immutable, "data": {"word": value}})
     };
+    let in_clear = |value: &str| {
+        let mut object = secret(true, value);
+        object["stringData"] = object.as_object_mut().unwrap().remove("data").unwrap();
+        object
+    };
     let zone = "topology.kubernetes.io/zone";
     [
         (volume("a", "rack"), volume("a", zone)),
         (volume("b", "failure-domain.beta.kubernetes.io/zone"), volume("b", zone)),
         (secret(true, "b25l"), secret(true, "dHdv")),
+        (in_clear("one"), secret(true, "b25l")),
+        (in_clear("one"), secret(true, "dHdv")),
         (secret(false, "b25l"), secret(false, "dHdv")),
     ]
 }

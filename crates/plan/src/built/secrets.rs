@@ -72,8 +72,8 @@ pub fn kept_keys(before: &Value, after: &Value) -> Vec<String> {
 pub fn changed_keys(before: &Value, after: &Value) -> Vec<String> {
     let mut keys = kept_keys(before, after);
     keys.retain(|key| {
-        let old = digests_of_key(before, key);
-        old.is_empty() || old != digests_of_key(after, key)
+        let old = digest_of_key(before, key);
+        old.is_none() || old != digest_of_key(after, key)
     });
     keys
 }
@@ -83,11 +83,10 @@ fn keys(object: &Value) -> BTreeSet<&String> {
     maps.flat_map(|map| map.keys()).collect()
 }
 
-/// There are two if `data` and `stringData` both have the key.
-fn digests_of_key<'o>(object: &'o Value, key: &str) -> Vec<&'o str> {
-    let entries =
+fn digest_of_key<'o>(object: &'o Value, key: &str) -> Option<&'o str> {
+    let mut entries =
         annotation(object, KEY_DIGESTS).split(' ').filter_map(|entry| entry.split_once('/'));
-    entries.filter(|(_, own_key)| *own_key == key).map(|(digest, _)| digest).collect()
+    entries.find(|(_, own_key)| *own_key == key).map(|(digest, _)| digest)
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::field_diff::ChangedField;
-use crate::objects::object_fields::{is_true_at, list, text};
+use crate::objects::object_fields::{is_true_at, list, members, text};
 use crate::rules::pattern::specificity;
 
 /// The immutable fields of one kind. `immutable.toml` documents the format.
@@ -81,9 +81,24 @@ fn rule_applies(own: (&str, &str), path: &str, before: &Value, after: &Value) ->
                 && text(after, "/spec/type") != "ExternalName"
                 && text(before, "/spec/type") != "ExternalName"
         }
+        ("", "Secret")
+            if matches!(path, "/data" | "/stringData") && keeps_emptied_keys(before, after) =>
+        {
+            false
+        }
         ("", "ConfigMap" | "Secret") => path == "/type" || is_true_at(before, "/immutable"),
         _ => true,
     }
+}
+
+/// The server merges `stringData` into `data`, so a key may move between them. A build empties the values,
+/// and compares them itself.
+fn keeps_emptied_keys(before: &Value, after: &Value) -> bool {
+    let [old, new] = [before, after].map(|secret| {
+        let entries = members(secret, "/data").chain(members(secret, "/stringData"));
+        entries.map(|(key, value)| (value == "").then_some(key)).collect::<Option<BTreeSet<_>>>()
+    });
+    old.is_some() && old == new
 }
 
 /// A pod allows updates only to its images, resources and deadline, and added tolerations.
