@@ -280,13 +280,14 @@ fn applications_of_remote_charts_may_be_applied_one_by_one() {
     }
 }
 
+const CERTIFICATE: &str = "apiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: a}\nspec:\n  dnsNames:\n  - shop.example\n";
+
 #[test]
 fn a_variable_may_have_the_value_that_it_replaces() {
-    let certificate = "apiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: a}\nspec:\n  dnsNames:\n  - shop.example\n";
-    let team = without_project(&[("app/a.yaml", certificate)]);
+    let team = without_project(&[("app/a.yaml", CERTIFICATE)]);
     for (name, may_be_equal) in [("${HOST}", true), ("www.${DOMAIN}", false), ("${A}-${B}", false)]
     {
-        team.write("app/a.yaml", &certificate.replace("shop.example", name));
+        team.write("app/a.yaml", &CERTIFICATE.replace("shop.example", name));
         let text = review(&team, "true");
         assert_eq!(text.contains("value that it replaces"), may_be_equal, "{text}");
     }
@@ -332,4 +333,27 @@ fn the_files_of_flux_may_name_their_own_directory_as_the_root() {
     ]);
     let text = review(&team, "sed -i s/uploads/pictures/ app/claim.yaml");
     assert!(text.starts_with("DATA-LOSS") && !text.contains("Not "), "{text}");
+}
+
+#[test]
+fn a_variable_that_no_controller_substitutes_is_plain_text() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", CERTIFICATE),
+    ]);
+    team.write("app/a.yaml", &CERTIFICATE.replace("shop.example", "${HOST}"));
+    let text = review(&team, "true");
+    assert!(text.contains("OUTAGE") && !text.contains("value that it replaces"), "{text}");
+}
+
+#[test]
+fn an_example_of_values_is_no_deployment() {
+    let team = without_project(&[
+        ("web/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
+        ("web/values.yaml", "name: real\n"),
+        ("web/values.example.yaml", "name: invented\n"),
+        ("web/templates/a.yaml", &config_map("'{{ .Values.name }}'")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ web/templates/a.yaml");
+    assert!(text.contains("real") && !text.contains("invented"), "{text}");
 }

@@ -18,6 +18,8 @@ use crate::gitops::source_prefix;
 
 /// Helm refuses longer names of releases.
 const MAX_RELEASE_LENGTH: usize = 53;
+/// Files such as `values.example.yaml` describe the values.
+const NO_DEPLOYMENTS: [&str; 3] = ["example", "sample", "schema"];
 
 /// How a chart is rendered.
 pub(super) struct Chart {
@@ -145,5 +147,5 @@ fn values_variant(path_in_chart: &str) -> Option<&str> {
     let after =
         stem.strip_prefix("values").and_then(|rest| rest.strip_prefix(['-', '.', '_', '/']));
     let before = stem.strip_suffix("values").and_then(|rest| rest.strip_suffix(['-', '.', '_']));
-    after.or(before).filter(|variant| !variant.contains('/') && *variant != "schema")
+    after.or(before).filter(|variant| !variant.contains('/') && !NO_DEPLOYMENTS.contains(variant))
 }

@@ -140,8 +140,11 @@ impl<'d> Describer<'d> {
                 description.verb = if omitted.is_empty() { Verb::Keep } else { Verb::Update };
             }
         }
-        let gets_variables =
-            item.verb == Verb::Update && !item.is_refused && only_gets_variables(&description);
+        // The build of an entry point has substituted its variables, so what is left is plain text.
+        let gets_variables = !target.is_entry_point()
+            && item.verb == Verb::Update
+            && !item.is_refused
+            && only_gets_variables(&description);
         let mut object = ObjectChange {
             is_refused: item.is_refused,
             is_conditional: false,
