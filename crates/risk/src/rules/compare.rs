@@ -25,8 +25,7 @@ pub(super) fn matches(rule: &FieldRule, field: &Field<'_>, subject: &Subject<'_>
         );
         return Some(!needs_old || matches!(field.sides, [Some(_), _]));
     }
-    let inherited = rule.default_from.as_ref().and_then(|path| path.texts(subject.after).pop());
-    let default = inherited.or(rule.default.as_deref()).unwrap_or_default();
+    let default = default_of(rule, subject).unwrap_or_default();
     let [old, new] = field.sides.map(|side| side.map_or(default.into(), to_text));
     let is_among = |patterns: &[String]| {
         field.sides.map(|side| match side {
@@ -72,6 +71,12 @@ pub(super) fn matches(rule: &FieldRule, field: &Field<'_>, subject: &Subject<'_>
             pairs.find(|(old, new)| old != new).is_some_and(|(old, new)| new < old)
         }
     })
+}
+
+/// The value of an absent field.
+fn default_of<'a>(rule: &'a FieldRule, subject: &Subject<'a>) -> Option<&'a str> {
+    let inherited = rule.default_from.as_ref().and_then(|path| path.texts(subject.after).pop());
+    inherited.or(rule.default.as_deref())
 }
 
 /// Whether a rule's `when`, `from` and `to` hold for two values, regardless of their surroundings.
@@ -139,12 +144,14 @@ pub(super) fn first_unadmitted(
     if absent_is_all && opposite.is_none() {
         return None;
     }
+    let default = default_of(rule, subject).filter(|_| !field.is_in_lone_item);
     let own = match own {
         Some(value) => range_entries(items(value)),
         None if absent_is_all => vec!["all".to_owned()],
-        None => Vec::new(),
+        None => Vec::from_iter(default.map(str::to_owned)),
     };
-    let others = range_entries(all_values(other, &field.names));
+    let mut others = range_entries(all_values(other, &field.names));
+    others.extend(default.filter(|_| opposite.is_none()).map(str::to_owned));
     let admitted = Admitted::new(others.iter().map(String::as_str));
     own.into_iter().find(|entry| !admitted.covers(entry))
 }

@@ -121,3 +121,23 @@ fn only_a_kind_or_field_without_any_rule_makes_the_class_a_guess() {
     let both = [("/spec/novel", json!(1)), (&format!("{CONTAINER}/image"), json!("nginx:1.26"))];
     assert_eq!(assess(Trial::shop().update_all(WEB, &both)), (true, false));
 }
+
+#[test]
+fn a_monitor_that_leaves_a_namespace_removes_a_guard() {
+    let names = |names: &[&str]| json!({"matchNames": names});
+    for (old, new, leaves_one) in [
+        (json!({}), names(&["mail"]), true),
+        (json!({}), names(&["mail", "shop"]), false),
+        (names(&["mail", "shop"]), names(&["shop"]), true),
+        (names(&["shop"]), json!({}), false),
+        (names(&["mail"]), json!({"any": true}), false),
+        (json!({"any": true}), names(&["shop"]), true),
+    ] {
+        let spec = json!({"spec": {"namespaceSelector": old}});
+        let monitor = object("monitoring.coreos.com/v1", "ServiceMonitor", "shop", spec);
+        let name = "monitoring.coreos.com/ServiceMonitor/shop/x";
+        let trial =
+            Trial::shop().with(monitor).update(name, "/spec/namespaceSelector", new.clone());
+        assert_eq!(!trial.run().of(name).flags.is_empty(), leaves_one, "{old} to {new}");
+    }
+}
