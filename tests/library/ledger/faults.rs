@@ -236,7 +236,18 @@ struct Case<'r> {
     step: Step,
 }
 
+struct Failure {
+    at: Step,
+    /// How long that step took.
+    waited: Duration,
+    error: LedgerError,
+}
+
 impl Case<'_> {
+    fn patience(&self) -> Patience {
+        Patience { answer: self.row.answer.min(self.far.long), lease: LEASE }
+    }
+
     /// Whether the case ended as its row says. Either way, nothing may be spent twice.
     fn met(self) -> bool {
         let about = format!("{}, at {:?}", self.row.name, self.step);
@@ -252,19 +263,19 @@ impl Case<'_> {
         let took = begun.elapsed();
         let happened = self.settled();
         // On a busy machine, a request without a fault can outlast the short wait too.
-        let is_inconclusive = self.row.answer == SHORT
-            && failed
-                .as_ref()
-                .is_some_and(|(at, _)| *at != self.step || self.row.ends == Ends::Well);
+        let is_inconclusive = failed.as_ref().is_some_and(|failure| {
+            let timed_out = self.row.answer == SHORT && failure.waited >= self.patience().answer;
+            timed_out && (failure.at != self.step || self.row.ends == Ends::Well)
+        });
         match &failed {
             None => {
                 assert!(matches!(self.row.ends, Ends::Well | Ends::Either), "{about}: it worked");
                 assert!(happened != Some(false), "{about}: it worked, and did not happen");
             }
-            Some((at, error)) if is_inconclusive => {
+            Some(Failure { at, error, .. }) if is_inconclusive => {
                 eprintln!("{about}: failed at {at:?}: {}", error_chain::to_line(error));
             }
-            Some((at, error)) => {
+            Some(Failure { at, error, .. }) => {
                 let said = error_chain::to_line(error);
                 assert_eq!(*at, self.step, "{about}: {said}");
                 assert_ne!(self.row.ends, Ends::Well, "{about}: {said}");
@@ -291,11 +302,13 @@ impl Case<'_> {
     }
 
     /// The whole work, with the fault from one step on; where it failed, if it did.
-    fn attempt(&self) -> Option<(Step, LedgerError)> {
+    fn attempt(&self) -> Option<Failure> {
         let mut at = Step::Open;
+        let mut step_begun = Monotonic::now();
         let mut worked = || -> Result<(), LedgerError> {
             let mut next = |step| {
                 at = step;
+                step_begun = Monotonic::now();
                 if step == self.step {
                     (self.row.breaks)(&self.far);
                 } else if step as usize == self.step as usize + 1 {
@@ -303,9 +316,7 @@ impl Case<'_> {
                 }
             };
             next(Step::Open);
-            let answer = self.row.answer.min(self.far.long);
-            let patience = Patience { answer, lease: LEASE };
-            let home = (self.far.open)(true, patience)
+            let home = (self.far.open)(true, self.patience())
                 .map_err(|error| LedgerError::from_store(error, "the place"))?;
             let ledger = Ledger::open(home, &label("shop"))?;
             next(Step::Lock);
@@ -317,7 +328,7 @@ impl Case<'_> {
             finish(&ledger, spent, Outcome::Applied)?;
             Ok(())
         };
-        worked().err().map(|error| (at, error))
+        worked().err().map(|error| Failure { at, waited: step_begun.elapsed(), error })
     }
 
     /// Whether the step stands in the ledger, as soon as that can be read: the server may be at work
