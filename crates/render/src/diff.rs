@@ -244,6 +244,7 @@ impl Builds {
                 _ => Default::default(),
             };
         }
+        crate::objects::resolve_new_duplicate_keys(&diff.before.files, &mut diff.after.files);
         // Only plans of directories record such findings.
         if folder.job.has_deployer {
             engine.check_releases(&old_sources, &new_sources, &mut diff.report)?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_manifest::diagnostic::Problem;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::kustomization::first_document;
-use countersign_manifest::{Limits, object, read};
+use countersign_manifest::{Limits, emit, object, read};
 use serde_json::Value;
 
 use crate::RenderError;
@@ -38,6 +38,26 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
         }
     }
     Ok(files)
+}
+
+/// Helm sends the last value of a key that a chart prints twice. A plan refuses a text that gains
+/// such a key, so it gets what Helm sends.
+pub(super) fn resolve_new_duplicate_keys(
+    before: &BTreeMap<String, String>,
+    after: &mut BTreeMap<String, String>,
+) {
+    let has_duplicate =
+        |text: &String| read::find_duplicate_key(text, &Limits::default()).is_some();
+    for (path, text) in after {
+        let old = before.get(path);
+        if old != Some(text)
+            && has_duplicate(text)
+            && !old.is_some_and(has_duplicate)
+            && let Ok(Some(object)) = first_document(text.as_bytes())
+        {
+            *text = emit::document(&object);
+        }
+    }
 }
 
 /// The path for an object beside these files.

@@ -73,7 +73,7 @@ fn write_chart(project: &KubeProject<'_>, version: u8) {
     });
     project.shop.write("shop/chart/crds/tills.yaml", definition.to_string());
     let facts = format!(
-        "version: '{version}', home: '{{{{ .Release.Namespace }}}}', upgrade: '{{{{ .Release.IsUpgrade }}}}', \
+        "version: overridden, version: '{version}', home: '{{{{ .Release.Namespace }}}}', upgrade: '{{{{ .Release.IsUpgrade }}}}', \
          server: '{{{{ .Capabilities.KubeVersion.Minor }}}}', jobs: '{{{{ .Capabilities.APIVersions.Has \"batch/v1/Job\" }}}}'"
     );
     let mut objects = map("settings", "", &facts);

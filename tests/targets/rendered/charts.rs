@@ -93,6 +93,16 @@ fn a_chart_with_a_generated_password_is_planned_and_passes_the_check() {
 }
 
 #[test]
+fn a_key_that_a_chart_prints_twice_gets_its_last_value() {
+    let shop = with(TEMPLATE);
+    shop.project.edit("charts/shop/templates/all.yaml", "  version:", "  size: last\n  version:");
+    shop.project.run_ok(&["plan", "--trusted", ".", "--requested-by", "erin"]);
+    let effect = shop.opened("feature-more-flags").effect;
+    assert_eq!(effect.changes[0].after["data"]["size"], "last");
+    crate::targets::gitops::requests::approve(&shop);
+}
+
+#[test]
 fn a_placeholder_need_not_match_the_schema_of_its_field() {
     let deadline = "spec: {activeDeadlineSeconds: {{ randInt 1 999999999 }}, template:";
     let shop = with(&TEMPLATE.replace("spec: {template:", deadline));
