@@ -55,14 +55,18 @@ fn an_unchanged_secret_hides_no_other_edit_of_its_file() {
 
 #[test]
 fn a_copy_of_an_unchanged_secret_stays_hidden() {
-    for value in ["stringData: {a: zebra}", "data: {a: emVicmE=}"] {
+    for (value, copy, shown) in [
+        ("stringData: {a: zebra, short: e}", "zebra", "one"),
+        ("data: {a: emVicmE=}", "zebra", "one"),
+        ("stringData: {a: zebra, number: 04711}", "04711", "other/b.yaml"),
+    ] {
         let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: a}}\n{value}\n");
         let team = without_project(&[
             ("root/app.yaml", &application("path: app")),
             ("app/a.yaml", &config_map("a")),
             ("other/b.yaml", &format!("{secret}---\n{}", config_map("b"))),
         ]);
-        let text = review(&team, "sed -i s/one/zebra/ other/b.yaml");
-        assert!(text.contains("one") && !text.contains("zebra"), "{text}");
+        let text = review(&team, &format!("sed -i s/one/{copy}/ other/b.yaml"));
+        assert!(text.contains(shown) && !text.contains(copy), "{text}");
     }
 }

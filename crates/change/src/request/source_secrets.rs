@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::kustomization::{first_document, generator_inputs, resolve, split};
+use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_manifest::object::is_kustomization_name;
 use countersign_manifest::{Limits, read, secret_values};
 use countersign_project::config::Config;
@@ -19,6 +20,8 @@ use super::text_change::read_contents;
 use super::{ChangeSet, RequestError, WorkTree};
 
 const GENERATOR: &str = "secretGenerator";
+/// A shorter value is in many words by chance.
+const MIN_LENGTH_IN_WORD: usize = 4;
 const KUSTOMIZATIONS: [&str; 3] = ["*kustomization.yaml", "*kustomization.yml", "*Kustomization"];
 
 impl ChangeSet {
@@ -120,7 +123,7 @@ impl ChangeSet {
 pub(super) struct Secrecy {
     /// The lines of secret values that were taken out of the text.
     removed_lines: BTreeSet<String>,
-    declared: DeclaredSecrets,
+    declared: Arc<DeclaredSecrets>,
     not_secret: BTreeSet<String>,
 }
 
@@ -132,7 +135,11 @@ impl std::fmt::Debug for Secrecy {
 
 impl Secrecy {
     pub(super) fn new(declared: DeclaredSecrets, config: &Config) -> Self {
-        Self { removed_lines: BTreeSet::new(), declared, not_secret: config.not_secret() }
+        Self {
+            removed_lines: BTreeSet::new(),
+            declared: Arc::new(declared),
+            not_secret: config.not_secret(),
+        }
     }
 
     /// Also finds the copies of the values of these Secrets. `None` if their values cannot be told.
@@ -141,7 +148,8 @@ impl Secrecy {
         for text in secrets {
             for document in read::documents(text, &Limits::default()).ok()? {
                 let found = gitops::secret_values(&document.value);
-                if found.is_empty() && !document.value.is_null() {
+                let is_unreadable = found.is_empty() && !document.value.is_null();
+                if is_unreadable || has_unquoted_value(&document.value) {
                     return None;
                 }
                 let lines = found.iter().flat_map(|value| value.lines()).map(str::trim);
@@ -170,6 +178,8 @@ impl Secrecy {
             let copies = starts.map(|start| start..start + secret.len());
             // To hide the name of an application wherever it stands would give that password away.
             let is_name = split(path).0.split('/').any(|directory| directory == secret);
+            let is_short = secret.len() < MIN_LENGTH_IN_WORD && self.removed_lines.contains(secret);
+            let copies = copies.filter(|copy| !(is_short && is_in_word(source, copy)));
             ranges.extend(copies.filter(|copy| !(is_name && is_key_or_in_path(source, copy))));
         }
         if is_hcl_file(path) {
@@ -178,6 +188,17 @@ impl Secrecy {
         ranges.extend(self.declared.ranges_in(path, source));
         text::merge(source, ranges)
     }
+}
+
+/// A number does not tell how it was written, so its copies cannot be found.
+fn has_unquoted_value(secret: &Value) -> bool {
+    let maps = SECRET_DATA_FIELDS.iter().filter_map(|field| secret.get(field)?.as_object());
+    maps.flatten().any(|(_, value)| !value.is_string() && !value.is_null())
+}
+
+fn is_in_word(source: &str, part: &Range<usize>) -> bool {
+    source.get(..part.start).is_some_and(|before| before.ends_with(char::is_alphanumeric))
+        || source.get(part.end..).is_some_and(|after| after.starts_with(char::is_alphanumeric))
 }
 
 fn is_key_or_in_path(source: &str, word: &Range<usize>) -> bool {
