@@ -149,6 +149,8 @@ impl<'d> Describer<'d> {
             is_refused: item.is_refused,
             is_conditional: false,
             has_varying_values,
+            may_change_secret: original.resource.is_secret()
+                && (has_varying_values || compared.is_none_or(|secret| secret.values_differ)),
             id: object::short_id(&item.id),
             numbers: vec![item.number],
             renamed_to: None,
