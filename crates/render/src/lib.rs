@@ -30,7 +30,7 @@ pub use diff::{BuildDiff, BuildFailure};
 pub use given::{GivenObjects, without_secret_values};
 pub use hidden_secrets::HiddenSecret;
 pub use missing_settings::MissingSettings;
-pub use objects::ascii_json;
+pub use objects::{ascii_json, without_duplicate_keys};
 pub use release::{Chart, ChartHook, annotation};
 
 pub use crate::gitops::{BUILD_INPUTS_FILE, Manifests, Reads, RenderError};

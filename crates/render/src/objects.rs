@@ -40,24 +40,26 @@ pub(super) fn split(output: &[u8]) -> Result<BTreeMap<String, String>, RenderErr
     Ok(files)
 }
 
-/// Helm sends the last value of a key that a chart prints twice. A plan refuses a text that gains
-/// such a key, so it gets what Helm sends.
+/// A plan refuses a text that gains a duplicate key, so it gets what Helm sends.
 pub(super) fn resolve_new_duplicate_keys(
     before: &BTreeMap<String, String>,
     after: &mut BTreeMap<String, String>,
 ) {
-    let has_duplicate =
-        |text: &String| read::find_duplicate_key(text, &Limits::default()).is_some();
     for (path, text) in after {
         let old = before.get(path);
         if old != Some(text)
-            && has_duplicate(text)
-            && !old.is_some_and(has_duplicate)
-            && let Ok(Some(object)) = first_document(text.as_bytes())
+            && let Some(resolved) = without_duplicate_keys(text)
+            && old.is_none_or(|old| without_duplicate_keys(old).is_none())
         {
-            *text = emit::document(&object);
+            *text = resolved;
         }
     }
+}
+
+/// A built object with the last value of each key, as Helm sends it; `None` if it has no key twice.
+pub fn without_duplicate_keys(text: &str) -> Option<String> {
+    read::find_duplicate_key(text, &Limits::default())?;
+    Some(emit::document(&first_document(text.as_bytes()).ok()??))
 }
 
 /// The path for an object beside these files.

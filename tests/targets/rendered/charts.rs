@@ -100,6 +100,8 @@ fn a_key_that_a_chart_prints_twice_gets_its_last_value() {
     let effect = shop.opened("feature-more-flags").effect;
     assert_eq!(effect.changes[0].after["data"]["size"], "last");
     crate::targets::gitops::requests::approve(&shop);
+    shop.project.run_ok(&["apply", "plans/feature-more-flags", "--trusted", "../trusted"]);
+    shop.project.run_ok(&["drift", "--trusted", "../trusted", "--target", "shop"]);
 }
 
 #[test]

@@ -15,7 +15,7 @@ use countersign_plan::built::records::{is_unbinding, is_unbinding_path};
 use countersign_plan::check::Observed;
 use countersign_project::config::{DirectoryTarget, Limits};
 use countersign_project::secrets::manifest_files;
-use countersign_render::{BUILD_INPUTS_FILE, Manifests};
+use countersign_render::{BUILD_INPUTS_FILE, Manifests, without_duplicate_keys};
 use countersign_target::Inspect;
 use countersign_target::evidence::findings::Coverage;
 use countersign_target::evidence::{FactSet, Inventory, ObjectQuery, Question, ReadFailure};
@@ -94,6 +94,12 @@ impl RenderedDirectory<'_> {
     /// A built file, in the form in which it can equal the text of a plan.
     fn comparable_text(&self, path: &str, planned: Option<&str>) -> Option<Cow<'_, str>> {
         let built = self.built.files.get(path)?;
+        if let Some(planned) = planned.filter(|planned| planned != built)
+            && let Some(resolved) = without_duplicate_keys(built)
+            && without_duplicate_keys(planned).is_none()
+        {
+            return Some(resolved.into());
+        }
         let has_marks = self.target.render.is_some_and(|renderer| renderer.is_controller());
         Some(with_marks_of(built, planned.filter(|_| has_marks).unwrap_or_default()))
     }
