@@ -94,7 +94,7 @@ exceeded contains {"id": "too_many_outages", "msg": msg, "setting": "max_outages
 	at_most.max_outages > settings.max_outages
 	outages > settings.max_outages
 	msg := sprintf(
-		"%d changes cause an outage or lose data, more than %d (settings.max_outages)",
+		"%d changes can cause an outage or lose data, more than %d (settings.max_outages)",
 		[outages, settings.max_outages],
 	)
 }

@@ -226,9 +226,16 @@ labelled[key] contains id if {
 	key := [change.resource.namespace, null]
 }
 
+# A selector of pods does not protect these. Any other kind may have an operator that runs pods for it.
+without_pods := {
+	"CiliumNetworkPolicy", "ConfigMap", "HTTPRoute", "Ingress", "NetworkPolicy", "PersistentVolumeClaim",
+	"PodDisruptionBudget", "Role", "RoleBinding", "Secret", "ServiceAccount",
+}
+
 pod_labels[id] := object.union_n(found) if {
 	some id, change in removed
 	is_object(change.before)
+	not change.resource.kind in without_pods
 	found := [labels |
 		some path in [
 			["metadata", "labels"],

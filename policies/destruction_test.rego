@@ -225,6 +225,12 @@ test_the_pods_of_every_kind_of_workload_are_selected if {
 	}
 }
 
+test_a_policy_for_all_pods_protects_no_other_policy if {
+	plan := selecting("podSelector", {}, {})
+	policy := object.union(plan.effect.changes[0], {"resource": {"kind": "NetworkPolicy"}})
+	count(destruction.deny) == 0 with input as fixtures.plan({"changes": [policy, plan.effect.changes[1]]})
+}
+
 test_odd_shapes_are_no_error if {
 	every before in [{"metadata": null}, {"metadata": {"labels": null}}, {"spec": "x"}, {"spec": []}, null, {}] {
 		every selector in [{"matchLabels": {"app": "web"}}, {"matchLabels": null}, "x", [], null] {

@@ -86,6 +86,24 @@ fn a_pod_with_host_access_is_flagged_for_what_is_new_by_name() {
 }
 
 #[test]
+fn a_renamed_container_is_compared_with_what_it_was() {
+    for (field, value, is_flagged) in [
+        ("image", json!("agent@sha256:1"), false),
+        ("image", json!("other@sha256:0"), true),
+        ("command", json!(["sh"]), true),
+        ("securityContext", json!({"runAsUser": 0}), true),
+    ] {
+        let mut renamed = agent_container();
+        renamed["name"] = json!("renamed");
+        renamed[field] = value;
+        let root = json!([{"name": "first", "image": "a", "securityContext": {"runAsUser": 0}}]);
+        let trial = agent().live(AGENT, "/spec/template/spec/initContainers", root);
+        let outcome = trial.update(AGENT, "/spec/template/spec/containers", json!([renamed])).run();
+        assert_eq!(outcome.of(AGENT).flags.contains(&Flag::Host), is_flagged, "{renamed}");
+    }
+}
+
+#[test]
 fn a_pod_with_host_access_gains_by_leaving_its_sandbox() {
     for (field, value) in [("hostUsers", json!(false)), ("runtimeClassName", json!("gvisor"))] {
         let pointer = format!("/spec/template/spec/{field}");

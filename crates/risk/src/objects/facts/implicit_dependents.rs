@@ -182,7 +182,8 @@ fn quota_applies(quota: &ResourceId, object: &Value, other: &Node<'_>) -> bool {
     }
 }
 
-/// The workloads that a NetworkPolicy selects and, if `with_peers` is set, its peers.
+/// The workloads that a NetworkPolicy selects and, if `with_peers` is set, the clients that it names.
+/// A server does not need the rule that lets others reach it, and a namespace tells of no single client.
 fn policy_workloads<'g>(
     graph: &'g Graph<'_>,
     policy: &ResourceId,
@@ -199,8 +200,9 @@ fn policy_workloads<'g>(
         found.extend(selected.into_iter().map(|(_, other)| (other.id, row)));
     };
     take(&policy.namespace, own, edge_types::POLICY);
-    for peer in peers(object).filter(|_| with_peers) {
-        let pods = peer.get("podSelector");
+    let clients = list(object, "/spec/ingress").iter().flat_map(|rule| list(rule, "/from"));
+    for peer in clients.filter(|_| with_peers) {
+        let Some(pods) = peer.get("podSelector") else { continue };
         match peer.get("namespaceSelector") {
             Some(spaces) => {
                 graph.request(required_lists::namespaces);
@@ -209,15 +211,11 @@ fn policy_workloads<'g>(
                         .on(side)
                         .is_some_and(|s| matches(spaces, namespace_labels(space.id, s).as_ref()))
                     {
-                        take(&space.id.name, pods.unwrap_or(&everything), edge_types::POLICY_PEER);
+                        take(&space.id.name, pods, edge_types::POLICY_PEER);
                     }
                 }
             }
-            None => {
-                if let Some(pods) = pods {
-                    take(&policy.namespace, pods, edge_types::POLICY_PEER);
-                }
-            }
+            None => take(&policy.namespace, pods, edge_types::POLICY_PEER),
         }
     }
     found

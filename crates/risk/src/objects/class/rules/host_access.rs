@@ -9,7 +9,7 @@ use countersign_manifest::document::effect::Flag;
 use countersign_manifest::document::json::to_text;
 use serde_json::Value;
 
-use super::other_code::describe_other_code;
+use super::other_code::{describe_other_code, predecessor};
 use crate::objects::assessment::{HOST_CODE_RULE, HOST_RULE};
 use crate::objects::class::rule_context::Findings;
 use crate::objects::object_fields::{
@@ -164,13 +164,16 @@ pub(super) fn compare(before: &Value, after: &Value, out: &mut Findings) {
         held.extend(supporting_powers(before));
         powers.extend(supporting_powers(after));
     }
-    // A new container is other code, unless it can do more than any old one could.
-    let is_new_container = |name: &str| !name.is_empty() && container(before, name).is_none();
     let is_held = |power: &Power| {
-        let mut holders = containers(before).map(|old| text(old, "/name").to_owned());
-        power.is_among(&held)
-            || (is_new_container(&power.container)
-                && holders.any(|container| Power { container, ..power.clone() }.is_among(&held)))
+        if power.is_among(&held) {
+            return true;
+        }
+        let is_held_by =
+            |old: &Value| Power::new(text(old, "/name"), power.kind, &power.detail).is_among(&held);
+        // A new container is other code, unless it can do more than any old one could.
+        !power.container.is_empty()
+            && predecessor(before, after, &power.container)
+                .map_or_else(|| containers(before).any(is_held_by), is_held_by)
     };
     for gained in powers.iter().filter(|power| !is_held(power)).take(MAX_NAMED) {
         out.flag(Flag::Host, HOST_RULE, gained.describe());
@@ -184,10 +187,6 @@ pub(super) fn compare(before: &Value, after: &Value, out: &mut Findings) {
     if let Some(code) = describe_other_code(before, after) {
         out.flag(Flag::Host, HOST_CODE_RULE, format!("{code}, in a pod with access to its node"));
     }
-}
-
-pub(super) fn container<'t>(template: &'t Value, name: &str) -> Option<&'t Value> {
-    containers(template).find(|container| text(container, "/name") == name)
 }
 
 /// `Some("")` for a switch that is on, and `Some(value)` if its value is filled in later or masked.
@@ -411,7 +410,7 @@ fn describe_lost_confinement(before: &Value, after: &Value) -> Option<String> {
     }
     containers(after).find_map(|new| {
         let name = text(new, "/name");
-        let old_profiles = profiles(before, container(before, name)?);
+        let old_profiles = profiles(before, predecessor(before, after, name)?);
         let lost = old_profiles.difference(&profiles(after, new)).next()?.clone();
         Some(format!("container {} loses the profile {}", quote::name(name), quote::name(&lost)))
     })

@@ -13,6 +13,7 @@ use crate::objects::facts::{Side, edge_types};
 use crate::objects::object_fields::isolates;
 use crate::objects::selectors::Requirements;
 use crate::rules::quote;
+use crate::rules::references::type_name;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if (context.group(), context.kind()) != ("networking.k8s.io", "NetworkPolicy") {
@@ -20,6 +21,9 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
     if context.verb == ChangeKind::Update {
         check_pods(context, out);
+    }
+    if context.verb == ChangeKind::Delete {
+        check_still_restricted(context, out);
     }
     for direction in Direction::BOTH {
         match context.verb {
@@ -35,6 +39,24 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
             }
             ChangeKind::Update | ChangeKind::Replace | ChangeKind::NoOp => {}
         }
+    }
+}
+
+/// A deleted policy opens nothing if others go on restricting its pods.
+fn check_still_restricted(context: &RuleContext<'_>, out: &mut Findings) {
+    const RULE: &str = "networkpolicy.delete";
+    let stays_restricted = |direction: Direction| {
+        let mut others = context.outgoing(edge_types::ISOLATED);
+        others
+            .any(|edge| edge.before && edge.after && edge_types::part(&edge.by) == direction.name())
+    };
+    let mut directions =
+        Direction::BOTH.into_iter().filter(|one| isolates(context.before(), one.name())).peekable();
+    let has_own_rules = context.case.rules.has_own_entry(&type_name(&context.case.id));
+    if directions.peek().is_some() && directions.all(stays_restricted) && !has_own_rules {
+        out.withdraw(&[RULE], &[Flag::Exposure, Flag::GuardRemoved]);
+        out.add(MUTATING, POSSIBLE, RULE, "another policy still restricts its pods");
+        out.leave_to_people();
     }
 }
 

@@ -4,7 +4,6 @@ use countersign_manifest::document::json::to_text;
 use countersign_manifest::kustomization::is_within;
 use serde_json::{Value, json};
 
-use super::host_access::container;
 use crate::objects::class::net_effect::generations::generated_stem;
 use crate::objects::object_fields::{containers, id, image_name, list, text};
 use crate::rules::quote;
@@ -27,6 +26,29 @@ pub(super) fn describe_other_code(before: &Value, after: &Value) -> Option<Strin
     containers(after).find_map(|new| describe_container(before, after, new))
 }
 
+/// The earlier version of a container. One with a new name has taken the place and the image repository
+/// of a container that is gone.
+pub(super) fn predecessor<'t>(before: &'t Value, after: &Value, name: &str) -> Option<&'t Value> {
+    if let Some(same) = container(before, name) {
+        return Some(same);
+    }
+    let lists = ["/spec/containers", "/spec/initContainers"].into_iter();
+    let mut places =
+        lists.flat_map(|pointer| list(before, pointer).iter().zip(list(after, pointer)));
+    let (old, new) = places.find(|(_, new)| text(new, "/name") == name)?;
+    let is_gone = container(after, text(old, "/name")).is_none();
+    (is_gone && has_same_repository(old, new)).then_some(old)
+}
+
+fn container<'t>(template: &'t Value, name: &str) -> Option<&'t Value> {
+    containers(template).find(|container| text(container, "/name") == name)
+}
+
+fn has_same_repository(old: &Value, new: &Value) -> bool {
+    let repository = |container| without_default_registry(image_name(text(container, "/image")));
+    repository(old) == repository(new)
+}
+
 fn mounted_images(template: &Value) -> impl Iterator<Item = &str> {
     let images = list(template, "/spec/volumes").iter().filter_map(|volume| volume.get("image"));
     images.map(|image| image_name(text(image, "/reference")))
@@ -34,13 +56,11 @@ fn mounted_images(template: &Value) -> impl Iterator<Item = &str> {
 
 fn describe_container(before: &Value, after: &Value, new: &Value) -> Option<String> {
     let name = quote::name(text(new, "/name"));
-    let Some(old) = container(before, text(new, "/name")) else {
+    let Some(old) = predecessor(before, after, text(new, "/name")) else {
         return Some(format!("adds the container {name}"));
     };
-    let repository = image_name(text(new, "/image"));
-    if without_default_registry(repository)
-        != without_default_registry(image_name(text(old, "/image")))
-    {
+    if !has_same_repository(old, new) {
+        let repository = image_name(text(new, "/image"));
         return Some(format!("container {name} runs another image, {}", quote::name(repository)));
     }
     let has_new_side_command = COMMAND_HOLDERS.iter().any(|holder| {
