@@ -233,7 +233,7 @@ fn is_hidden_change(line: &SourceLine) -> bool {
     matches!(line, SourceLine::Hidden { .. }) && line.is_old() != line.is_new()
 }
 
-/// Says what the path is, unless it is an ordinary file throughout.
+/// Says what the path is, unless it is an ordinary file or stays an executable one.
 fn kind_note(edit: &SourceEdit) -> Option<String> {
     let name = |kind| match kind {
         SourceKind::File => "an ordinary file",
@@ -245,6 +245,7 @@ fn kind_note(edit: &SourceEdit) -> Option<String> {
         (Some(old), Some(new)) if old != new => {
             Some(format!("It was {}, and becomes {}.", name(old), name(new)))
         }
+        (Some(SourceKind::Executable), Some(_)) => None,
         (old, new) => {
             let kind = new.or(old).filter(|kind| *kind != SourceKind::File)?;
             Some(format!("It is {}.", name(kind)))

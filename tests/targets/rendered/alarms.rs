@@ -166,3 +166,51 @@ fn an_unknown_kind_that_moves_is_not_said_to_have_data() {
         "{review}"
     );
 }
+
+#[test]
+fn a_deleted_network_policy_opens_only_what_no_other_restricts() {
+    let policy = |name: &str, rest: &str| {
+        format!(
+            "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {{name: {name}, namespace: shop}}\n\
+             spec: {{podSelector: {{matchLabels: {{app: client}}}}, {rest}}}\n"
+        )
+    };
+    let pod = |name: &str| {
+        format!(
+            "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: {name}, namespace: shop, labels: {{app: {name}}}}}\n\
+             spec: {{containers: [{{name: a, image: 'a:1'}}]}}\n"
+        )
+    };
+    let rule =
+        "policyTypes: [Egress], egress: [{to: [{podSelector: {matchLabels: {app: server}}}]}]";
+    for (direction, deleted, opens) in
+        [("Egress", "allow", false), ("Ingress", "allow", true), ("Egress", "{allow,deny}", true)]
+    {
+        let team = without_project(&[
+            ("app/pods.yaml", &(pod("client") + &pod("server"))),
+            ("app/allow.yaml", &policy("allow", rule)),
+            ("app/deny.yaml", &policy("deny", &format!("policyTypes: [{direction}]"))),
+        ]);
+        let text = team.ok(&format!("rm app/{deleted}.yaml; cs -q diff"));
+        assert_eq!(text.contains("[exposure]"), opens, "{text}");
+        assert_eq!(text.starts_with("OUTAGE"), !opens, "{text}");
+        assert!(!text.contains("shop/server"), "{text}");
+    }
+}
+
+#[test]
+fn a_variable_from_the_cluster_may_have_the_value_that_it_replaces() {
+    let substitution = "postBuild: {substituteFrom: [{kind: Secret, name: vars}]}, prune:";
+    let certificate =
+        "apiVersion: cert-manager.io/v1\nkind: Certificate\nmetadata: {name: a, namespace: shop}
+spec: {secretName: a, issuerRef: {name: a}, dnsNames: [shop.example]}\n";
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", &FLUX.replace("prune:", substitution)),
+        ("app/a.yaml", certificate),
+    ]);
+    for (name, may_be_equal) in [("'${HOST}.example'", true), ("'${HOST}.test'", false)] {
+        team.write("app/a.yaml", &certificate.replace("shop.example", name));
+        let text = team.ok(&with_programs("cs -q diff | tr -s ' \\n' ' '"));
+        assert_eq!(text.contains("unless each variable"), may_be_equal, "{text}");
+    }
+}

@@ -73,7 +73,7 @@ fn init_makes_no_target_of_an_archive() {
         ("app/a.yaml", &config_map("a")),
         ("archive/old/kustomization.yaml", "resources: [b.yaml]\nnamespace: shop\n"),
         ("archive/old/b.yaml", &config_map("b")),
-        ("disabled/claim.yaml", CLAIM),
+        ("DISABLED/claim.yaml", CLAIM),
     ]);
     let paths = team.ok(&with_programs(
         "cs -q init --person alice >/dev/null 2>&1; grep '^path' countersign.toml",

@@ -20,8 +20,8 @@ use super::text_change::read_contents;
 use super::{ChangeSet, RequestError, WorkTree};
 
 const GENERATOR: &str = "secretGenerator";
-/// A shorter value is in many words by chance.
-const MIN_LENGTH_IN_WORD: usize = 4;
+/// A shorter value is a part of many others by chance.
+const MIN_LENGTH_OF_PART: usize = 4;
 const KUSTOMIZATIONS: [&str; 3] = ["*kustomization.yaml", "*kustomization.yml", "*Kustomization"];
 
 impl ChangeSet {
@@ -178,8 +178,8 @@ impl Secrecy {
             let copies = starts.map(|start| start..start + secret.len());
             // To hide the name of an application wherever it stands would give that password away.
             let is_name = split(path).0.split('/').any(|directory| directory == secret);
-            let is_short = secret.len() < MIN_LENGTH_IN_WORD && self.removed_lines.contains(secret);
-            let copies = copies.filter(|copy| !(is_short && is_in_word(source, copy)));
+            let is_short = secret.len() < MIN_LENGTH_OF_PART && self.removed_lines.contains(secret);
+            let copies = copies.filter(|copy| !is_short || stands_alone(source, copy));
             ranges.extend(copies.filter(|copy| !(is_name && is_key_or_in_path(source, copy))));
         }
         if is_hcl_file(path) {
@@ -196,9 +196,10 @@ fn has_unquoted_value(secret: &Value) -> bool {
     maps.flatten().any(|(_, value)| !value.is_string() && !value.is_null())
 }
 
-fn is_in_word(source: &str, part: &Range<usize>) -> bool {
-    source.get(..part.start).is_some_and(|before| before.ends_with(char::is_alphanumeric))
-        || source.get(part.end..).is_some_and(|after| after.starts_with(char::is_alphanumeric))
+fn stands_alone(source: &str, part: &Range<usize>) -> bool {
+    let continues = |letter: char| letter.is_alphanumeric() || "./-_".contains(letter);
+    !source.get(..part.start).unwrap_or_default().ends_with(continues)
+        && !source.get(part.end..).unwrap_or_default().starts_with(continues)
 }
 
 fn is_key_or_in_path(source: &str, word: &Range<usize>) -> bool {

@@ -195,7 +195,7 @@ pub fn is_retired(path: &str) -> bool {
 pub(crate) fn is_name_of_archive(directory: &str) -> bool {
     let name = directory.trim_start_matches(|letter: char| !letter.is_alphabetic());
     matches!(
-        name,
+        name.to_ascii_lowercase().as_str(),
         "archive" | "archived" | "deprecated" | "disabled" | "obsolete" | "retired" | "unused"
     )
 }

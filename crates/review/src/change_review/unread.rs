@@ -211,8 +211,13 @@ pub(super) fn uncompared_note(
 ) -> Option<Line> {
     let text = if uncompared > 0 {
         let objects = labels::count(uncompared as u64, "object");
+        let remedy = if repairs_build(effect) {
+            " To compare them, give `diff` a range that starts before the build broke."
+        } else {
+            ""
+        };
         format!(
-            "Not compared: {objects}, which classes and policies count as new (--full shows them). Any new object may exist already."
+            "Not compared: {objects}, which classes and policies count as new (--full shows them). Any new object may exist already.{remedy}"
         )
     } else if lacks_old_side(effect) && items.iter().any(|item| item.verb == Verb::Create) {
         "Not compared: a part was not rendered before this change, so any new object may exist already."
