@@ -79,4 +79,6 @@ pub enum PlanWarningCause {
     ChartLookup,
     /// Flux ignores the edit of a chart until its version changes.
     UnreleasedChart,
+    /// Flux applies the ciphertext of a Secret as its values.
+    UndecryptedSecret,
 }

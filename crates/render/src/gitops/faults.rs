@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_manifest::document::effect::{ApplyErrorCause, PlanWarning, PlanWarningCause};
+use countersign_manifest::kustomization::first_document;
 use serde_json::Value;
 
 use super::application::Kind;
@@ -53,32 +54,49 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
     report
 }
 
-/// The Secrets that Flux newly refuses, with all other objects of their Kustomization.
-/// Source: `IsEncryptedSecret` in kustomize-controller.
-pub(super) fn undecrypted_secrets(old: &Layout<'_>, new: &Layout<'_>) -> Vec<BuildFault> {
-    let mut faults = Vec::new();
+/// Reports the new SOPS Secrets that Flux cannot decrypt. It refuses one with `data`, and all other objects
+/// of that Kustomization. Any other loses its field `sops` before that check, and is applied as it is.
+/// Source: `IsEncryptedSecret` in kustomize-controller, which runs after `normalize.UnstructuredList`.
+pub(super) fn report_undecrypted_secrets(
+    old: &Layout<'_>,
+    new: &Layout<'_>,
+    report: &mut BuildReport,
+) {
     for (path, (file, owners)) in new {
-        let is_encrypted = file.text.contains("\nkind: Secret\n")
-            && file.text.contains("\nsops:\n")
-            && !file.text.contains("kustomize.toolkit.fluxcd.io/decrypt:");
-        if !is_encrypted || old.contains_key(path) {
+        if old.contains_key(path) || !file.text.contains("sops") {
             continue;
         }
-        let name = path.trim_end_matches(".yaml").replacen("/secret-", "/", 1);
-        let message = format!(
-            "Secret {name} is encrypted with SOPS, which Flux refuses without `spec.decryption`"
-        );
-        faults.extend(owners.iter().filter(|owner| cannot_decrypt(owner)).map(|owner| {
-            BuildFault {
+        let Ok(Some(object)) = first_document(file.text.as_bytes()) else { continue };
+        let [kind, namespace, name] = object.identity();
+        let is_on_purpose =
+            crate::annotation(&object, "kustomize.toolkit.fluxcd.io/decrypt").is_some();
+        if kind != "Secret" || !object.has("sops") || is_on_purpose {
+            continue;
+        }
+        let secret = format!("Secret {}", join(namespace, name));
+        for owner in owners.iter().filter(|owner| cannot_decrypt(owner)) {
+            if object.members("data").is_empty() {
+                report.warnings.push(PlanWarning {
+                    cause: PlanWarningCause::UndecryptedSecret,
+                    subject: owner.application.id(),
+                    message: format!(
+                        "{secret} gets its SOPS ciphertext as values; add `spec.decryption`"
+                    ),
+                });
+                continue;
+            }
+            let message = format!(
+                "{secret} is encrypted with SOPS, which Flux refuses without `spec.decryption`"
+            );
+            report.faults.push(BuildFault {
                 cause: ApplyErrorCause::Object,
                 application: owner.application.id(),
                 message: message.clone(),
-                full_message: message.clone(),
+                full_message: message,
                 inputs: Some(owner.inputs.paths.clone()),
-            }
-        }));
+            });
+        }
     }
-    faults
 }
 
 /// Says so if the chart of a HelmRelease is edited in a way that Flux ignores.

@@ -344,7 +344,7 @@ impl Engine {
         self.conclude(marker.mark(&mut old_files, &mut new_files))?;
         let mut report = super::faults::report(&old, &changed, &new_files);
         if self.setup.reads_more {
-            report.faults.extend(super::faults::undecrypted_secrets(&old_files, &new_files));
+            super::faults::report_undecrypted_secrets(&old_files, &new_files, &mut report);
         }
         let unreleased =
             |node: &&Node| super::faults::unreleased_chart(node, &before.tree, &after.tree);
