@@ -135,8 +135,10 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                 _ => change.id.clone(),
             };
             (item.story, item.verb) = (Some(Story::LeftBehind), Verb::Leave);
-            item.notes
-                .push(vec![Span::text("Kept because "), Span::prose(text(record, "/reason"))]);
+            // A record has a reason for each owner.
+            let mut reasons = Vec::from_iter(text(record, "/reason").split("; "));
+            reasons.dedup();
+            item.notes.push(vec![Span::text("Kept because "), Span::prose(reasons.join("; "))]);
         }
         (None, Some(cause)) => {
             let cause = if unbuilt::is_unbuilt(effect, change) { Cause::Unbuilt } else { cause };

@@ -214,3 +214,40 @@ spec: {secretName: a, issuerRef: {name: a}, dnsNames: [shop.example]}\n";
         assert_eq!(text.contains("unless each variable"), may_be_equal, "{text}");
     }
 }
+
+#[test]
+fn without_decryption_flux_refuses_data_and_applies_string_data() {
+    let team =
+        without_project(&[("clusters/prod/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
+    let value = "ENC[AES256_GCM,data:AA==,iv:AA==,tag:AA==,type:str]";
+    for (field, is_refused) in [("data", true), ("stringData", false)] {
+        let start = "apiVersion: v1\nkind: Secret\nmetadata: {name: b, namespace: shop}";
+        team.write(
+            "app/b.yaml",
+            &format!("{start}\n{field}: {{a: '{value}'}}\nsops: {{mac: '{value}'}}\n"),
+        );
+        let text = team.ok(&with_programs("cs -q diff"));
+        assert_eq!(text.starts_with("WILL NOT APPLY"), is_refused, "{text}");
+        assert_eq!(text.contains("undecrypted_secret"), !is_refused, "{text}");
+    }
+}
+
+#[test]
+fn a_binding_gets_no_invented_namespace_and_no_blame_for_a_lost_token() {
+    let binding = "apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {name: a}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
+subjects: [{kind: ServiceAccount, name: web}]\n";
+    let account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: web}\n";
+    let team = without_project(&[
+        ("web/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\n"),
+        ("web/templates/account.yaml", account),
+    ]);
+    team.write("web/templates/binding.yaml", binding);
+    team.write(
+        "web/templates/account.yaml",
+        &format!("{account}automountServiceAccountToken: false\n"),
+    );
+    let text = team.ok(&with_programs("cs -q diff"));
+    assert!(text.contains("gives ServiceAccount web"), "{text}");
+    assert_eq!(text.matches("no API token").count(), 1, "{text}");
+}

@@ -92,6 +92,20 @@ fn a_release_with_refused_values_restarts_nothing() {
 }
 
 #[test]
+fn a_release_that_was_refused_before_has_no_restart_in_the_headline() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: web")),
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "tag: one\nsize: 1\n"),
+        ("web/values.schema.json", r#"{"properties": {"size": {"type": "string"}}}"#),
+        ("web/templates/a.yaml", &WEB.replace("1.0", "{{ .Values.tag }}")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ web/values.yaml");
+    let headline = text.lines().next().unwrap();
+    assert!(headline.contains("still refuses") && !headline.contains("restart"), "{text}");
+}
+
+#[test]
 fn a_duplicate_key_in_a_secret_passes_no_threshold() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: a}\ntype: Opaque\nstringData: {a: Zq81first}\n";
     let team = without_project(&[("app/a.yaml", secret)]);

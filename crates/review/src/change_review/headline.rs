@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::PlanWarningCause;
 use countersign_manifest::kustomization::split;
 use countersign_project::config::is_production;
 use unicode_width::UnicodeWidthStr as _;
@@ -153,7 +154,7 @@ pub(crate) fn headline(
     if may_hide_production {
         reach.extend(production_namespace(&entries, &line));
     }
-    let restarts = restarts(&entries).map(|count| vec![Span::text(count)]);
+    let restarts = refusal(plans).or_else(|| restarts(&entries)).map(|text| vec![Span::text(text)]);
 
     if let Some(word) = &alarm
         && width(&line) + width(&reach) > room
@@ -368,6 +369,13 @@ fn capitalize(mut line: Line) -> Line {
         words.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
     }
     line
+}
+
+/// Takes the place of the restarts, since a refused release has none.
+fn refusal(plans: &[PlanChanges<'_>]) -> Option<String> {
+    let mut warnings = plans.iter().flat_map(|plan| &plan.page.plan.effect.warnings);
+    let is_refused = warnings.any(|warning| warning.cause == PlanWarningCause::RefusedValues);
+    is_refused.then(|| " Helm still refuses a release.".to_owned())
 }
 
 /// ` 7 workloads restart; 2 have one pod and go down.`

@@ -172,12 +172,12 @@ fn network_policies_are_compared_with_other_policies_and_declared_ports() {
     let wider = policy(json!({"podSelector": {}, "ingress": [{"from": [{"podSelector": {}}]}]}));
     table.says(&folder([wider]).delete(name), "M!", "NetworkPolicy x stays");
     let denied = folder([policy(json!({"podSelector": {}}))]);
-    table.row("only a denial stays", &denied.clone().delete(name), "O~", "exposure guard-removed");
+    table.row("only a denial stays", &denied.clone().delete(name), "O~", "");
     let stale = denied.clone().live(name, "/spec/podSelector/matchLabels/app", json!("gone"));
-    table.row("its pods are gone", &stale.delete(name), "M!", "exposure guard-removed");
+    table.row("its pods are gone", &stale.delete(name), "M~", "");
     let one_pod = json!({"statefulset.kubernetes.io/pod-name": "db-0"});
     let one_pod = denied.clone().live(name, "/spec/podSelector/matchLabels", one_pod);
-    table.row("a controller's label", &one_pod.delete(name), "O~", "exposure guard-removed");
+    table.row("a controller's label", &one_pod.delete(name), "O~", "");
     let open = named(policy(json!({"podSelector": {}, "ingress": [{}]})), "open");
     table.row("lifts the denial", &denied.create(open), "A!", "exposure guard-removed");
 

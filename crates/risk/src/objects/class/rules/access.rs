@@ -197,7 +197,8 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
         added.filter(|subject| !is_held(context.after(), subject, Side::Before)).collect();
     let Some(first) = added.first() else { return };
     let rule = "binding.widened";
-    let gives = format!("gives {} the role {}", describe_subject(first), role(context.after()));
+    let gives =
+        format!("gives {} the role {}", describe_subject(context, first), role(context.after()));
     let to_masters = added.iter().any(|subject| subject.ends_with(" system:masters"));
     out.flags(&[Flag::Privilege]);
     let open_subject = added.iter().find(|subject| is_everybody(subject));
@@ -211,7 +212,7 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
         out.flag(
             Flag::Exposure,
             rule,
-            format!("opens the role to all of {}", describe_subject(subject)),
+            format!("opens the role to all of {}", describe_subject(context, subject)),
         );
     }
 }
@@ -221,7 +222,7 @@ fn check_binding(context: &RuleContext<'_>, out: &mut Findings) {
 fn classify_lost_subjects(context: &RuleContext<'_>, lost: &[&String], out: &mut Findings) {
     let Some(subject) = lost.first() else { return };
     let name = quote::name(text(context.before(), "/roleRef/name"));
-    let says = format!("{} loses the role {name}", describe_subject(subject));
+    let says = format!("{} loses the role {name}", describe_subject(context, subject));
     let is_role_deleted = bound_role(&context.case.id, context.before())
         .and_then(|role| context.change_for(&role))
         .is_some_and(|role| role.after.is_null());
@@ -252,9 +253,23 @@ fn administers_new_namespace(context: &RuleContext<'_>) -> bool {
         && super::evidence::is_in_new_namespace(context)
 }
 
-fn describe_subject(subject: &str) -> String {
+fn describe_subject(context: &RuleContext<'_>, subject: &str) -> String {
     let (kind, name) = subject.split_once(' ').unwrap_or_default();
-    format!("{} {}", quote::name(kind), quote::name(name.trim_start_matches('/')))
+    // A namespace that the binding names nowhere may only be assumed.
+    let own = context.case.id.namespace.as_str();
+    let is_written = [context.before(), context.after()].into_iter().any(|binding| {
+        text(binding, "/metadata/namespace") == own
+            || list(binding, "/subjects").iter().any(|one| text(one, "/namespace") == own)
+    });
+    let name = match name.split_once('/') {
+        Some((namespace, account))
+            if kind == "ServiceAccount" && namespace == own && !is_written =>
+        {
+            account
+        }
+        _ => name.trim_start_matches('/'),
+    };
+    format!("{} {}", quote::name(kind), quote::name(name))
 }
 
 /// Why the bound role allows privilege escalation, if it does. An unreadable role is assumed to.

@@ -28,7 +28,9 @@ const CONFLICTS: [&str; 15] = [
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     for conflict in CONFLICTS {
-        let own = context.outgoing(conflict).chain(context.incoming(conflict));
+        // No edit of a binding takes a token away.
+        let incoming = context.incoming(conflict).filter(|_| conflict != edge_types::TOKEN_NEEDED);
+        let own = context.outgoing(conflict).chain(incoming);
         // A LimitRange supplies the requests and limits that the two others need.
         let supplied = [edge_types::QUOTA_UNMET, edge_types::REQUEST_MISSING].contains(&conflict);
         let nearby = (supplied && context.kind() == "LimitRange")
