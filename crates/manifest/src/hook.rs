@@ -13,6 +13,12 @@ const TOOLS: [(&str, &str, [&str; 2]); 2] = [
     ),
 ];
 
+/// Whether an object is a hook, so that the cluster may lack it.
+pub fn is_hook(object: &Value) -> bool {
+    let annotations = object.pointer("/metadata/annotations");
+    TOOLS.iter().any(|(hook, ..)| annotations.is_some_and(|all| all.get(hook).is_some()))
+}
+
 /// Whether an object is a hook that is created for each run, so that no field of it is immutable.
 pub fn is_made_anew(object: &Value) -> bool {
     let annotation = |name: &str| object.pointer("/metadata/annotations")?.get(name)?.as_str();

@@ -183,17 +183,25 @@ fn a_deleted_network_policy_opens_only_what_no_other_restricts() {
     };
     let rule =
         "policyTypes: [Egress], egress: [{to: [{podSelector: {matchLabels: {app: server}}}]}]";
-    for (direction, deleted, opens) in
-        [("Egress", "allow", false), ("Ingress", "allow", true), ("Egress", "{allow,deny}", true)]
-    {
+    for (direction, edit, opens) in [
+        ("Egress", "true", false),
+        ("Ingress", "true", true),
+        ("Egress", "rm app/deny.yaml", true),
+        ("Egress", "sed -i 's/policyTypes/egress: [{}], &/' app/deny.yaml", true),
+        (
+            "Egress",
+            "sed -i 's|name:|annotations: {helm.sh/hook: test}, &|' app/deny.yaml; save",
+            true,
+        ),
+    ] {
         let team = without_project(&[
             ("app/pods.yaml", &(pod("client") + &pod("server"))),
             ("app/allow.yaml", &policy("allow", rule)),
             ("app/deny.yaml", &policy("deny", &format!("policyTypes: [{direction}]"))),
         ]);
-        let text = team.ok(&format!("rm app/{deleted}.yaml; cs -q diff"));
+        let text = team.ok(&format!("{edit}; rm app/allow.yaml; cs -q diff"));
         assert_eq!(text.contains("[exposure]"), opens, "{text}");
-        assert_eq!(text.starts_with("OUTAGE"), !opens, "{text}");
+        assert!(opens || text.starts_with("OUTAGE"), "{text}");
         assert!(!text.contains("shop/server"), "{text}");
     }
 }

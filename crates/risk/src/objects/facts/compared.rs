@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
+use countersign_manifest::hook;
 use serde_json::Value;
 
 use super::declared_links::edge;
@@ -237,6 +238,7 @@ impl<'g, 'a> IsolatingPolicies<'g, 'a> {
             if let [Some(old), Some(new)] =
                 [node.before, node.after].map(|side| side.map(selector_text))
                 && old == new
+                && !node.before.into_iter().chain(node.after).any(hook::is_hook)
             {
                 index.entry((node.id.namespace.as_str(), new)).or_default().push(node);
             }

@@ -42,11 +42,13 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-/// A deleted policy opens nothing if others go on restricting its pods.
+/// A deleted policy opens nothing if unchanged ones go on restricting its pods.
 fn check_still_restricted(context: &RuleContext<'_>, out: &mut Findings) {
     const RULE: &str = "networkpolicy.delete";
     let stays_restricted = |direction: Direction| {
-        let mut others = context.outgoing(edge_types::ISOLATED);
+        let mut others = context.outgoing(edge_types::ISOLATED).filter(|edge| {
+            context.change_for(&edge.to).is_none_or(|other| !other.differs("/spec"))
+        });
         others
             .any(|edge| edge.before && edge.after && edge_types::part(&edge.by) == direction.name())
     };
@@ -55,7 +57,7 @@ fn check_still_restricted(context: &RuleContext<'_>, out: &mut Findings) {
     let has_own_rules = context.case.rules.has_own_entry(&type_name(&context.case.id));
     if directions.peek().is_some() && directions.all(stays_restricted) && !has_own_rules {
         out.withdraw(&[RULE], &[Flag::Exposure, Flag::GuardRemoved]);
-        out.add(MUTATING, POSSIBLE, RULE, "another policy still restricts its pods");
+        out.add(MUTATING, POSSIBLE, RULE, "another policy still applies to its pods");
         out.leave_to_people();
     }
 }
