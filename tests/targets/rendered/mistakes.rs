@@ -92,7 +92,7 @@ fn a_release_with_refused_values_restarts_nothing() {
 }
 
 #[test]
-fn a_release_that_was_refused_before_has_no_restart_in_the_headline() {
+fn a_release_that_was_refused_before_has_no_certain_restart_in_the_headline() {
     let team = without_project(&[
         ("root/app.yaml", &application("path: web")),
         ("web/Chart.yaml", CHART),
@@ -102,7 +102,7 @@ fn a_release_that_was_refused_before_has_no_restart_in_the_headline() {
     ]);
     let text = review(&team, "sed -i s/one/two/ web/values.yaml");
     let headline = text.lines().next().unwrap();
-    assert!(headline.contains("still refuses") && !headline.contains("restart"), "{text}");
+    assert!(headline.contains("Helm refuses") && headline.contains("may restart"), "{text}");
 }
 
 #[test]

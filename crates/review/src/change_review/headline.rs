@@ -140,6 +140,9 @@ pub(crate) fn headline(
     };
     let mut gap = unrendered_environments(edits, places, context);
     gap.extend(gap_sentence(plans, &(&plans_of(&entries) | &opening.plans), places, context));
+    if gap.is_empty() && has_refused_release(plans) {
+        gap.push(Span::text(" Helm refuses a release."));
+    }
     if gap.is_empty() && is_only_as_written(plans, &entries) {
         gap.push(Span::text(" No build shows that."));
     }
@@ -154,7 +157,7 @@ pub(crate) fn headline(
     if may_hide_production {
         reach.extend(production_namespace(&entries, &line));
     }
-    let restarts = refusal(plans).or_else(|| restarts(&entries)).map(|text| vec![Span::text(text)]);
+    let restarts = restarts(plans, &entries).map(|text| vec![Span::text(text)]);
 
     if let Some(word) = &alarm
         && width(&line) + width(&reach) > room
@@ -371,26 +374,27 @@ fn capitalize(mut line: Line) -> Line {
     line
 }
 
-/// Takes the place of the restarts, since a refused release has none.
-fn refusal(plans: &[PlanChanges<'_>]) -> Option<String> {
+fn has_refused_release(plans: &[PlanChanges<'_>]) -> bool {
     let mut warnings = plans.iter().flat_map(|plan| &plan.page.plan.effect.warnings);
-    let is_refused = warnings.any(|warning| warning.cause == PlanWarningCause::RefusedValues);
-    is_refused.then(|| " Helm still refuses a release.".to_owned())
+    warnings.any(|warning| warning.cause == PlanWarningCause::RefusedValues)
 }
 
 /// ` 7 workloads restart; 2 have one pod and go down.`
-fn restarts(entries: &[&Entry<'_>]) -> Option<String> {
+fn restarts(plans: &[PlanChanges<'_>], entries: &[&Entry<'_>]) -> Option<String> {
     let count = |kinds: &[Restart]| {
         let restarted =
             entries.iter().filter(|entry| kinds.contains(&entry.first.description.restart));
         restarted.map(|entry| &entry.id).collect::<BTreeSet<_>>().len()
     };
+    // The workloads of a release that Helm refuses stay as they are.
+    let [singular, plural] =
+        if has_refused_release(plans) { ["may restart"; 2] } else { ["restarts", "restart"] };
     Some(match (count(&[Restart::Rolling, Restart::OnlyPod]), count(&[Restart::OnlyPod])) {
         (0, _) => return None,
-        (1, 0) => " 1 workload restarts.".to_owned(),
-        (1, _) => " 1 workload restarts, with downtime.".to_owned(),
-        (all, 0) => format!(" {all} workloads restart."),
-        (all, down) => format!(" {all} workloads restart, {down} with downtime."),
+        (1, 0) => format!(" 1 workload {singular}."),
+        (1, _) => format!(" 1 workload {singular}, with downtime."),
+        (all, 0) => format!(" {all} workloads {plural}."),
+        (all, down) => format!(" {all} workloads {plural}, {down} with downtime."),
     })
 }
 
