@@ -197,9 +197,8 @@ fn has_unquoted_value(secret: &Value) -> bool {
 }
 
 fn stands_alone(source: &str, part: &Range<usize>) -> bool {
-    let continues = |letter: char| letter.is_alphanumeric() || "./-_".contains(letter);
-    !source.get(..part.start).unwrap_or_default().ends_with(continues)
-        && !source.get(part.end..).unwrap_or_default().starts_with(continues)
+    !source.get(..part.start).unwrap_or_default().ends_with(char::is_alphanumeric)
+        && !source.get(part.end..).unwrap_or_default().starts_with(char::is_alphanumeric)
 }
 
 fn is_key_or_in_path(source: &str, word: &Range<usize>) -> bool {
