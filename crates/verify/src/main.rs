@@ -174,7 +174,7 @@ impl Failure {
             }
             Self::History(HistoryError::NotOnBranch(_)) => (
                 Code::Error,
-                "fetch the whole branch, and name it with --to; if it lacks that commit, somebody has rewritten it",
+                "fetch the whole branch (`git fetch --unshallow` in a shallow clone), and name it with --to; if it lacks that commit, somebody has rewritten it",
             ),
             Self::History(HistoryError::PinnedRules(..)) => (
                 Code::Error,

@@ -162,7 +162,7 @@ impl fmt::Display for Report {
             )?;
             writeln!(
                 f,
-                "Otherwise read what those commits change. To trust it, pin the last one with --from."
+                "Otherwise read what those commits change, also if they passed under `sign-from`. To trust it, pin the last one with --from."
             )?;
         }
         writeln!(f, "This does not prove:")?;
