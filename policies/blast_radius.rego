@@ -19,7 +19,7 @@ at_most := {
 # A stack that goes is one decision.
 removals := 1 if lib.stack_goes
 
-removals := at_most.max_deletes - count(harmless_removals) if not lib.stack_goes
+removals := at_most.max_deletes - count(harmless_removals | unbuilt_removals) if not lib.stack_goes
 
 changes := (impact.update - count(harmless_updates | unbuilt_updates)) + removals
 
@@ -35,6 +35,12 @@ harmless_updates := {id | some id, change in harm.harmless; change.actions == ["
 unbuilt_updates contains change.id if {
 	some change in input.effect.changes
 	change.actions == ["update"]
+	startswith(change.id, "countersign.invalid/UnknownEffect/")
+}
+
+unbuilt_removals contains change.id if {
+	some change in input.effect.changes
+	change.actions == ["delete"]
 	startswith(change.id, "countersign.invalid/UnknownEffect/")
 }
 

@@ -35,6 +35,13 @@ test_removals_are_counted if {
 	fixtures.ids(blast_radius.deny) == {"too_many_deletes"} with input as at with data.settings.max_deletes as 2
 }
 
+test_the_record_of_an_unbuilt_application_is_no_removal if {
+	record := object.union(fixtures.change, {"id": "countersign.invalid/UnknownEffect//a", "actions": ["delete"]})
+	at := object.union(of_impact({"update": 0, "delete": 3}), {"effect": {"changes": [record]}})
+	count(blast_radius.deny) == 0 with input as at with data.settings.max_deletes as 2
+	fixtures.ids(blast_radius.deny) == {"too_many_deletes"} with input as at with data.settings.max_deletes as 1
+}
+
 test_outages_are_counted if {
 	at := of_impact({"byClass": object.union(fixtures.by_class, {"outage": 2, "data-loss": 1})})
 	count(blast_radius.deny) == 0 with input as at with data.settings.max_outages as 3
