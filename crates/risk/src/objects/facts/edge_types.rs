@@ -183,6 +183,11 @@ pub(crate) fn part(by: &str) -> &str {
     by.split_once(':').map_or("", |(_, part)| part)
 }
 
+/// Whether an edge leads from a workload that a NetworkPolicy lets connect to its pods.
+pub fn is_admitted_client(by: &str) -> bool {
+    type_of(by) == POLICY_PEER
+}
+
 /// The name and number in an edge of the type [`PORT_NUMBER`].
 pub(crate) fn port_number(by: &str) -> Option<(&str, &str)> {
     part(by).rsplit_once('=').filter(|_| type_of(by) == PORT_NUMBER)

@@ -183,7 +183,7 @@ fn quota_applies(quota: &ResourceId, object: &Value, other: &Node<'_>) -> bool {
 }
 
 /// The workloads that a NetworkPolicy selects and, if `with_peers` is set, the clients that it names.
-/// A server does not need the rule that lets others reach it, and a namespace tells of no single client.
+/// A server does not need the rule that lets others reach it.
 fn policy_workloads<'g>(
     graph: &'g Graph<'_>,
     policy: &ResourceId,
@@ -202,7 +202,7 @@ fn policy_workloads<'g>(
     take(&policy.namespace, own, edge_types::POLICY);
     let clients = list(object, "/spec/ingress").iter().flat_map(|rule| list(rule, "/from"));
     for peer in clients.filter(|_| with_peers) {
-        let Some(pods) = peer.get("podSelector") else { continue };
+        let pods = peer.get("podSelector");
         match peer.get("namespaceSelector") {
             Some(spaces) => {
                 graph.request(required_lists::namespaces);
@@ -211,11 +211,15 @@ fn policy_workloads<'g>(
                         .on(side)
                         .is_some_and(|s| matches(spaces, namespace_labels(space.id, s).as_ref()))
                     {
-                        take(&space.id.name, pods, edge_types::POLICY_PEER);
+                        take(&space.id.name, pods.unwrap_or(&everything), edge_types::POLICY_PEER);
                     }
                 }
             }
-            None => take(&policy.namespace, pods, edge_types::POLICY_PEER),
+            None => {
+                if let Some(pods) = pods {
+                    take(&policy.namespace, pods, edge_types::POLICY_PEER);
+                }
+            }
         }
     }
     found

@@ -380,6 +380,29 @@ fn gaps_of<'a>(graph: &Graph<'a>, application: &ResourceId) -> impl Iterator<Ite
     gaps.filter(move |gap| gap.is_about(application))
 }
 
+/// Whether the folder has all objects that the applications of Flux or Argo CD deploy to a namespace.
+pub(super) fn has_rendered_applications(graph: &Graph<'_>, namespace: &str) -> bool {
+    graph.request(|lists| {
+        required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
+        for kind in APPLICATIONS {
+            required_lists::add_kind(lists, kind, "");
+        }
+    });
+    let mut applications =
+        APPLICATIONS.into_iter().flat_map(|(group, kind)| graph.of_kind(group, kind));
+    let may_hide_objects = |application: &Node<'_>| {
+        let Some(object) = application.after else { return false };
+        target_namespace(application.id, object).is_none_or(|target| target == namespace)
+            && is_unbuilt(graph, application.id)
+    };
+    graph.related.contents == FolderContents::WithApplications
+        && !applications.any(|(_, application)| may_hide_objects(application))
+}
+
+pub(super) fn is_application(id: &ResourceId) -> bool {
+    APPLICATIONS.contains(&(id.group.as_str(), id.kind.as_str()))
+}
+
 fn is_unbuilt(graph: &Graph<'_>, application: &ResourceId) -> bool {
     graph.related.contents != FolderContents::WithApplications
         || gaps_of(graph, application).next().is_some()

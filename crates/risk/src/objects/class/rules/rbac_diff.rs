@@ -20,6 +20,10 @@ const NEWER_APIS: [[(&str, &str); 2]; 3] = [
 /// Groups of Kubernetes whose resources have the names of better known ones.
 const SECOND_GROUPS: [&str; 3] = ["events.k8s.io", "extensions", "metrics.k8s.io"];
 
+/// These APIs only serve measurements to autoscalers.
+const METRICS_GROUPS: [&str; 3] =
+    ["metrics.k8s.io", "custom.metrics.k8s.io", "external.metrics.k8s.io"];
+
 /// Summarizes the permissions that one set of rules adds to another, each as `list secrets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(in crate::objects::class) struct AddedPermissions {
@@ -252,6 +256,9 @@ fn escalates(group: &str, resource: &str, verb: &str) -> bool {
     let reads = matches!(verb, "get" | "list" | "watch");
     // Only the core API has anything whose reading is a takeover: Secrets, and proxies to pods and nodes.
     if reads && !matches!(group, "" | "*") {
+        return false;
+    }
+    if METRICS_GROUPS.contains(&group) {
         return false;
     }
     if [group, resource].contains(&"*") || matches!(verb, "escalate" | "bind" | "impersonate") {

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use countersign_manifest::document::effect::Edge;
 use serde_json::Value;
 
-use super::Evidence;
-use super::restrictions::{selected_workloads, selection};
+use super::restrictions::{selection, visible_workloads};
+use super::{Evidence, has_unseen_pods, may_run_pods};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node};
+use crate::objects::facts::missing_references::{has_rendered_applications, is_application};
 use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{has_text, is_stateful, list, text};
 
@@ -18,7 +19,11 @@ pub(super) fn of_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge
         return None;
     }
     let namespace = change.id.namespace.as_str();
-    let protected = selected_workloads(graph, namespace, &selection(&change.id, change.before)?);
+    let selection = selection(&change.id, change.before)?;
+    if has_unseen_pods(graph, namespace) && !has_only_rendered_pods(graph, namespace) {
+        return None;
+    }
+    let protected = visible_workloads(graph, namespace, &selection);
     let witness = protected.first()?;
     // Volumes outlive their pods.
     let leaves_nothing = |workload: &&Node<'_>| {
@@ -30,6 +35,12 @@ pub(super) fn of_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge
         graph.nodes.iter().any(|node| node.workload.is_some() && node.before.is_none());
     (protected.iter().all(leaves_nothing) && !has_successor)
         .then(|| Evidence::GuardedGone.edge(&change.id, witness.id))
+}
+
+/// Whether nothing but applications may bring pods to a namespace, and the folder has all their objects.
+fn has_only_rendered_pods(graph: &Graph<'_>, namespace: &str) -> bool {
+    has_rendered_applications(graph, namespace)
+        && graph.in_namespace(namespace).all(|node| is_application(node.id) || !may_run_pods(node))
 }
 
 /// For an IngressRoute of Traefik that loses middlewares only with the routes that had them.

@@ -174,15 +174,15 @@ const WITHOUT_PODS: [&str; 14] = [
 pub(super) fn has_unseen_pods(graph: &Graph<'_>, namespace: &str) -> bool {
     graph.request(|lists| required_lists::contents(lists, namespace));
     graph.request(|lists| required_lists::mentions(lists, namespace));
-    if graph.is_install_target(namespace) {
-        return true;
-    }
-    graph.in_namespace(namespace).any(|node| {
-        let name = type_name(node.id);
-        node.workload.is_none()
-            && is_operator_kind(node.id)
-            && !WITHOUT_PODS.iter().any(|pattern| glob(pattern, &name))
-    })
+    graph.is_install_target(namespace) || graph.in_namespace(namespace).any(may_run_pods)
+}
+
+/// Whether an object is one for which an operator may run pods.
+fn may_run_pods(node: &Node<'_>) -> bool {
+    let name = type_name(node.id);
+    node.workload.is_none()
+        && is_operator_kind(node.id)
+        && !WITHOUT_PODS.iter().any(|pattern| glob(pattern, &name))
 }
 
 /// Whether a mesh or an agent may add containers to the pods of a namespace after the plan.

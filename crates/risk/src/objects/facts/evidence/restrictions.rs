@@ -88,7 +88,7 @@ fn selected_database<'g, 'a>(
 }
 
 /// A selection of all pods has more than the folder shows, unless the namespace is new too.
-pub(super) fn selected_workloads<'g, 'a>(
+fn selected_workloads<'g, 'a>(
     graph: &'g Graph<'a>,
     namespace: &str,
     selection: &Requirements,
@@ -96,6 +96,15 @@ pub(super) fn selected_workloads<'g, 'a>(
     if has_unseen_pods(graph, namespace) {
         return Vec::new();
     }
+    visible_workloads(graph, namespace, selection)
+}
+
+/// The same for a namespace that is known to have no other pods.
+pub(super) fn visible_workloads<'g, 'a>(
+    graph: &'g Graph<'a>,
+    namespace: &str,
+    selection: &Requirements,
+) -> Vec<&'g Node<'a>> {
     if selection.required_keys().next().is_none() && !is_new_namespace(graph, namespace) {
         return Vec::new();
     }
