@@ -30,7 +30,7 @@ use countersign_render::{Builds, Manifests};
 
 use super::edits::{plan_folder_edits, plan_objects, plan_observed_edits};
 use super::observation::{check_size, observe_and_plan};
-use super::replacements::plan_with_replacements;
+use super::replacements::plan_built_with_replacements;
 use super::schema::ProposalInput;
 use super::{PlanningContext, kustomize, neighbors, schema};
 use crate::Session;
@@ -388,9 +388,10 @@ fn plan_folder(
 ) -> Result<Planned, WorkflowError> {
     // Only the author's own consent says that the object will be deleted first.
     let replace = proposal.operations.first().map_or(Consent::Refused, |edit| edit.replace);
-    let (plan, notes) = plan_with_replacements(proposal, &rules.config, |proposal| {
-        plan_observed_edits(proposal, edits.to_vec(), folder.objects, rules)
-    })?;
+    let (plan, notes) =
+        plan_built_with_replacements(proposal, &rules.config, folder.origin, |proposal| {
+            plan_observed_edits(proposal, edits.to_vec(), folder.objects, rules)
+        })?;
     let plan = schema::record_apply_errors(plan, folder.origin, replace)?;
     let mut planned = Planned::new(plan, notes, input_digest(edits), rules);
     if folder.settings.render.is_none() {

@@ -13,12 +13,24 @@ use countersign_plan::unblock::Obstacle;
 use countersign_project::config::Config;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::annotation;
+use countersign_render::will_not_apply::Origin;
 
 /// Plans a proposal with `make`. If it is blocked for want of consent to a replacement that the
 /// project lets people decide on, plans it once more with that consent.
 pub(crate) fn plan_with_replacements(
+    proposal: Proposal,
+    config: &Config,
+    make: impl FnMut(Proposal) -> Result<(Plan, Vec<String>), WorkflowError>,
+) -> Result<(Plan, Vec<String>), WorkflowError> {
+    plan_built_with_replacements(proposal, config, &Origin::default(), make)
+}
+
+/// The same for objects of a build. Without a project nobody decides, so those that their controller
+/// recreates are planned as the replacements that they will be.
+pub(super) fn plan_built_with_replacements(
     mut proposal: Proposal,
     config: &Config,
+    origin: &Origin,
     mut make: impl FnMut(Proposal) -> Result<(Plan, Vec<String>), WorkflowError>,
 ) -> Result<(Plan, Vec<String>), WorkflowError> {
     let (plan, notes) = make(proposal.clone())?;
@@ -26,7 +38,9 @@ pub(crate) fn plan_with_replacements(
     let (mut allowed, mut refused) = (BTreeSet::<&Label>::new(), BTreeSet::new());
     for change in plan.document().effect.changes.iter().filter(|one| awaits_consent(one)) {
         let is_forbidden = annotation(&change.after, "countersign/replace") == Some("refused");
-        if !is_forbidden && (people_decide || hook::is_made_anew(&change.after)) {
+        let needs_no_consent = hook::is_made_anew(&change.after)
+            || (config.gitops.is_discovered && origin.recreates(&change.after));
+        if !is_forbidden && (people_decide || needs_no_consent) {
             allowed.insert(&change.operation);
         } else {
             refused.insert(&change.operation);

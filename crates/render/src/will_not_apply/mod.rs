@@ -14,13 +14,15 @@ use countersign_manifest::document::effect::{
     ApplyError, ApplyErrorCause, ComparedSecret, Effect, PlanWarning,
 };
 use countersign_manifest::document::operation::Consent;
+use countersign_manifest::hook;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
+use serde_json::Value;
 
 pub use self::git_files::GitFiles;
 use self::sources::Sources;
-use crate::gitops::Demand;
+use crate::gitops::{Demand, forces_replacement, path_of};
 use crate::{Manifests, RenderError};
 
 /// One is enough for the verdict, and nobody reads more than these.
@@ -76,6 +78,16 @@ pub struct Origin {
     pub sources: Vec<Difference>,
     /// What the builds found; empty if nothing is built.
     pub report: Arc<BuildReport>,
+}
+
+impl Origin {
+    /// Whether the old object is deleted before the new one comes, so that no field of it is immutable.
+    pub fn recreates(&self, object: &Value) -> bool {
+        hook::is_made_anew(object)
+            || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
+            || forces_replacement(object)
+            || self.report.forced.contains(&path_of(object))
+    }
 }
 
 impl BuildReport {

@@ -10,7 +10,6 @@ use countersign_manifest::document::effect::{
 };
 use countersign_manifest::document::json::{all_strings, text};
 use countersign_manifest::document::operation::Consent;
-use countersign_manifest::hook;
 use countersign_plan::built::records::Record;
 use countersign_plan::built::secrets;
 use countersign_project::workflow_error::WorkflowError;
@@ -20,7 +19,7 @@ use serde_json::Value;
 use super::definitions::Definitions;
 use super::sources::{Place, SourceFile, Sources};
 use super::{Findings, Origin};
-use crate::gitops::{UNKNOWN, forces_replacement, path_of};
+use crate::gitops::UNKNOWN;
 use crate::schema::{self, Form, Mismatch, doubts};
 
 /// Examines the objects of one plan.
@@ -77,6 +76,16 @@ pub(super) fn find(
     Ok(Findings { errors: examiner.errors, warnings: examiner.warnings, secrets: Vec::new() })
 }
 
+/// Whether an application has fewer reasons not to build after the change than before it.
+fn narrows_gap(effect: &Effect) -> bool {
+    let mut records =
+        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
+    records.any(|record| {
+        BuildGap::of_side(&record.after).reason_count()
+            < BuildGap::of_side(&record.before).reason_count()
+    })
+}
+
 fn writes_object(change: &Change) -> bool {
     !change.actions.is_empty()
         && !change.after.is_null()
@@ -98,7 +107,7 @@ impl Examiner<'_> {
                 self.warn(object, "is shown under a placeholder", vec![missing_name()]);
             }
         }
-        if replace == Consent::Refused && form != Form::Patch && !self.is_recreated(object) {
+        if replace == Consent::Refused && form != Form::Patch && !self.origin.recreates(object) {
             let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
             refusals.extend(changed.map(|path| immutable_field(path, &change.before)));
             refusals.extend(schema::moved_volume(&change.before, object));
@@ -106,6 +115,12 @@ impl Examiner<'_> {
                 let field = if object.get("stringData").is_some() { "stringData" } else { "data" };
                 refusals.push(immutable_field(&Pointer::default().join(field), &change.before));
             }
+        }
+        if self.may_be_unedited(change) && narrows_gap(self.effect) {
+            // The cluster accepts such a file, and may have had it all along.
+            let files = schema::syntax_errors(&Value::Null, object);
+            refusals.retain(|refusal| files.iter().all(|file| file.pointer != refusal.pointer));
+            self.warn(object, "may have been like this before", files);
         }
         for refusal in refusals {
             let place = self.sources.locate_field(object, &refusal.pointer);
@@ -279,14 +294,6 @@ impl Examiner<'_> {
         let is_patch =
             self.patch_files.as_ref().is_some_and(|patches| patches.contains(&file.path));
         if is_patch { Form::Patch } else { Form::Base }
-    }
-
-    /// Whether the old object is deleted before the new one comes, so that no field of it is immutable.
-    fn is_recreated(&self, object: &Value) -> bool {
-        hook::is_made_anew(object)
-            || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
-            || forces_replacement(object)
-            || self.origin.report.forced.contains(&path_of(object))
     }
 }
 
