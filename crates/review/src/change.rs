@@ -129,6 +129,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     let planned: BTreeMap<&ResourceId, &PlannedChange> =
         planned.map(|one| (&one.resource, one)).collect_map();
     let direct = dependency_paths::direct_dependents(effect);
+    let dropped_clients = dependency_paths::dropped_clients(effect);
     let in_tree = effect.target.folder().is_some();
     let item = |((index, change), number): ((usize, &Change), usize)| {
         let (assessment, planned) = (assessments.get(index), planned.get(&change.id).copied());
@@ -136,9 +137,16 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
         let mut causes: Vec<Pointer> = reasons.map(|reason| reason.path.clone()).collect();
         causes.extend(change.replace_paths.iter().cloned());
         let is_refused = refused.contains(change.id.to_string().as_str());
-        let mut notes = change_notes::preview(change);
+        let mut notes = Vec::new();
+        // The errors of a draft name the immutable field and the way on. Nobody can plan a draft again.
+        if !(is_refused && in_tree && page.draft.is_some()) {
+            notes.extend(change_notes::preview(change));
+        }
         notes.extend(planned.into_iter().flat_map(change_notes::origin));
         notes.extend(change_notes::object(change, in_tree, is_refused, detail));
+        if let Some(clients) = dropped_clients.get(&change.id).filter(|_| !is_refused) {
+            notes.push(change_notes::dropped_clients(clients, detail));
+        }
         let comments_lost = losses.objects.get(&change.id).copied().unwrap_or_default();
         if comments_lost > 0 {
             let lost = labels::count(comments_lost.into(), "comment");

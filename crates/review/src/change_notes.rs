@@ -27,7 +27,7 @@ const CAVEAT_RULES: [&str; 5] = [
     "module.overridden",
 ];
 /// Nothing that merges an edit deletes the old object.
-const REPLACED_BY_DEPLOYER: &str = "Deploying this fails until the old object is deleted: by hand, by Flux with force, or by Argo CD with Force=true,Replace=true.";
+const REPLACED_BY_DEPLOYER: &str = "The old object must be deleted first: by Flux with force, by Argo CD with Force=true,Replace=true, or else by hand.";
 /// Rules that [`origin`] says better.
 const ORIGIN_RULES: [&str; 3] = ["module.moved", "module.moved-from", "module.imported"];
 
@@ -229,6 +229,12 @@ pub(super) fn dependents(gone: &[&ResourceId], users: &[&ResourceId], detail: De
         [vec![Span::text(start)], ids, vec![Span::text(end)]].concat()
     };
     all.into_iter().filter(|(_, ids, _)| !ids.is_empty()).map(line).collect()
+}
+
+/// Names the clients that a NetworkPolicy stops admitting. Another policy may still admit them.
+pub(super) fn dropped_clients(clients: &[&ResourceId], detail: Detail) -> Line {
+    let names = comma_list(clients, detail, |id| Span::Object((*id).clone()));
+    [vec![Span::text("Stops naming these clients: ")], names, vec![Span::text(".")]].concat()
 }
 
 fn pointers(paths: &[Pointer], detail: Detail) -> Line {

@@ -47,7 +47,7 @@ fn add_quantity(total: &mut Quantity, more: &Quantity) {
 
 /// Describes the cost difference and what it excludes.
 pub(super) fn lines(cost: &Cost) -> Vec<Line> {
-    let changed: Vec<(&Quantity, f64)> = cost
+    let changed: Vec<(&Quantity, [f64; 2])> = cost
         .units
         .iter()
         .filter(|unit| !unit.priced)
@@ -120,19 +120,24 @@ pub fn format_range([least, most]: [i64; 2]) -> String {
     }
 }
 
-/// The larger change of a quantity's minimum and maximum; `None` if neither changes.
-fn difference(unit: &Quantity) -> Option<f64> {
+/// How the minimum and the maximum of a quantity change, the smaller change first; `None` if neither does.
+fn difference(unit: &Quantity) -> Option<[f64; 2]> {
     let ends = unit.after.iter().zip(&unit.before);
     let ends = ends.filter_map(|(after, before)| Some(after.as_f64()? - before.as_f64()?));
-    ends.max_by(|a, b| a.abs().total_cmp(&b.abs())).filter(|by| by.abs() > EPSILON)
+    let smaller = ends.clone().min_by(|a, b| a.abs().total_cmp(&b.abs()))?;
+    let larger = ends.max_by(|a, b| a.abs().total_cmp(&b.abs()))?;
+    (larger.abs() > EPSILON).then_some([smaller, larger])
 }
 
-/// `+2 CPU cores`, `+1 AWS::EC2::Instance t3.small`
-fn quantity(unit: &Quantity, by: f64) -> Line {
-    let by = (by * 1000.0).round() / 1000.0;
+/// `+2 CPU cores`, `+1 AWS::EC2::Instance t3.small`, or `+1 to +3 CPU cores` under an autoscaler.
+fn quantity(unit: &Quantity, ends: [f64; 2]) -> Line {
+    // Adding zero turns -0 into 0.
+    let [smaller, larger] = ends.map(|by| (by * 1000.0).round() / 1000.0 + 0.0);
+    let is_exact = (larger - smaller).abs() < EPSILON;
+    let by = if is_exact { format!("{larger:+}") } else { format!("{smaller:+} to {larger:+}") };
     let size = (!unit.size.is_empty()).then(|| [Span::text(" "), Span::name(&unit.size)]);
-    let is_one = (by.abs() - 1.0).abs() < EPSILON;
-    let known = |words: &str| vec![Span::text(format!("{by:+} {words}"))];
+    let is_one = is_exact && (larger.abs() - 1.0).abs() < EPSILON;
+    let known = |words: &str| vec![Span::text(format!("{by} {words}"))];
     let line = match unit.unit.as_str() {
         "cpu_core" if is_one => known("CPU core"),
         "cpu_core" => known("CPU cores"),
@@ -140,7 +145,28 @@ fn quantity(unit: &Quantity, by: f64) -> Line {
         "storage_gib" => known("GiB of storage"),
         "load_balancer" if is_one => known("load balancer"),
         "load_balancer" => known("load balancers"),
-        other => vec![Span::text(format!("{by:+} ")), Span::name(other)],
+        other => vec![Span::text(format!("{by} ")), Span::name(other)],
     };
     line.into_iter().chain(size.into_iter().flatten()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Detail;
+    use crate::span::plain;
+
+    #[test]
+    fn capacity_under_an_autoscaler_is_a_range() {
+        for (after, said) in [([3, 8], "+1 to +2 CPU cores"), ([3, 7], "+1 CPU core")] {
+            let unit = Quantity {
+                unit: "cpu_core".to_owned(),
+                size: String::new(),
+                before: [2, 6].map(Number::from),
+                after: after.map(Number::from),
+                priced: false,
+            };
+            assert_eq!(plain(&quantity(&unit, difference(&unit).unwrap()), Detail::Folded), said);
+        }
+    }
 }

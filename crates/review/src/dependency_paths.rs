@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_manifest::document::effect::{Change, Effect, Step};
+use countersign_manifest::document::effect::{Change, Edge, Effect, Step};
 use countersign_risk::objects::blast_radius;
+use countersign_risk::objects::facts::edge_types::is_admitted_client;
 
 use super::span::{Line, MAX_NAMES, Span};
 use super::{Detail, labels};
@@ -13,16 +14,17 @@ use super::{Detail, labels};
 /// The chains that contain a dependent not already in `told`, longest first.
 pub(super) fn lines(effect: &Effect, told: &BTreeSet<&ResourceId>, detail: Detail) -> Vec<Line> {
     let most = detail.limit(MAX_NAMES);
-    let further: BTreeSet<&ResourceId> =
+    let mut further: BTreeSet<&ResourceId> =
         effect.impact.dependents.iter().filter(|id| !told.contains(id)).collect();
     if further.is_empty() {
         return Vec::new();
     }
     let edges = blast_radius::followed_edges(effect);
-    let mut needs: Vec<(&ResourceId, &ResourceId)> =
-        edges.iter().map(|edge| (&edge.from, &edge.to)).collect();
-    needs.extend(service_edges(effect));
-    let steps = ShortestPaths::new(effect, &needs);
+    // A client that a NetworkPolicy admits may never connect, so no chain leads through it.
+    let steps =
+        ShortestPaths::new(effect, edges.iter().filter(|edge| !is_admitted_client(&edge.by)));
+    let with_clients = ShortestPaths::new(effect, edges.iter());
+    further.retain(|id| steps.needs.contains_key(id) || !with_clients.needs.contains_key(id));
     let mut chains: Vec<Vec<BTreeSet<&ResourceId>>> =
         steps.leaves().into_values().map(|end| steps.chain(end)).collect();
     chains.retain(|chain| chain.iter().flatten().any(|id| further.contains(id)));
@@ -44,9 +46,9 @@ struct ShortestPaths<'a> {
 }
 
 impl<'a> ShortestPaths<'a> {
-    fn new(effect: &'a Effect, edges: &[(&'a ResourceId, &'a ResourceId)]) -> Self {
+    fn new(effect: &'a Effect, edges: impl Iterator<Item = &'a Edge>) -> Self {
         let mut into: BTreeMap<&ResourceId, Vec<&ResourceId>> = BTreeMap::new();
-        for (from, to) in edges {
+        for (from, to) in edges.map(|edge| (&edge.from, &edge.to)).chain(service_edges(effect)) {
             into.entry(to).or_default().push(from);
         }
         let mut known: BTreeSet<&ResourceId> =
@@ -148,7 +150,7 @@ pub(super) fn direct_dependents(effect: &Effect) -> BTreeMap<&ResourceId, BTreeS
     let reached: BTreeSet<&ResourceId> = effect.impact.dependents.iter().collect();
     let mut direct: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for edge in &effect.facts.edges {
-        if reached.contains(&edge.from) {
+        if reached.contains(&edge.from) && !is_admitted_client(&edge.by) {
             direct.entry(&edge.to).or_default().insert(&edge.from);
         }
     }
@@ -156,6 +158,18 @@ pub(super) fn direct_dependents(effect: &Effect) -> BTreeMap<&ResourceId, BTreeS
         direct.entry(workload).or_default().insert(service);
     }
     direct
+}
+
+/// For each NetworkPolicy, the workloads that it names as clients only before the change.
+pub(super) fn dropped_clients(effect: &Effect) -> BTreeMap<&ResourceId, Vec<&ResourceId>> {
+    let reached: BTreeSet<&ResourceId> = effect.impact.dependents.iter().collect();
+    let mut dropped: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for edge in &effect.facts.edges {
+        if is_admitted_client(&edge.by) && !edge.after && reached.contains(&edge.from) {
+            dropped.entry(&edge.to).or_default().push(&edge.from);
+        }
+    }
+    dropped
 }
 
 /// Pairs each affected Service with each workload that it selects.

@@ -45,8 +45,29 @@ pub(super) fn list<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
     }
 }
 
+/// Keeps the first of an application's many notes, such as one for each variable that is not set.
+fn fold_long_series(notes: &BTreeSet<String>) -> Vec<String> {
+    const MAX_NOTES: usize = 3;
+    let is_same_application = |one: &&String, next: &&String| {
+        let names = one.split_once(": ").zip(next.split_once(": "));
+        names.is_some_and(|((name, _), (next_name, _))| name == next_name)
+    };
+    let mut folded = Vec::new();
+    for series in Vec::from_iter(notes).chunk_by(is_same_application) {
+        match series {
+            [first, others @ ..] if series.len() > MAX_NOTES => {
+                let count = others.len();
+                folded.push(format!("{first}; `-o json` lists {count} more reasons"));
+            }
+            few => folded.extend(few.iter().copied().cloned()),
+        }
+    }
+    folded
+}
+
 /// One line for all notes of the form `APPLICATION: REASON` that have the same reason.
 fn merge_notes(notes: &BTreeSet<String>) -> Vec<String> {
+    let notes = &fold_long_series(notes);
     let mut by_reason: BTreeMap<&str, (&String, usize)> = BTreeMap::new();
     for note in notes {
         let reason = note.split_once(": ").map_or(note.as_str(), |(_, reason)| reason);

@@ -259,3 +259,99 @@ subjects: [{kind: ServiceAccount, name: web}]\n";
     assert!(text.contains("gives ServiceAccount web"), "{text}");
     assert_eq!(text.matches("no API token").count(), 1, "{text}");
 }
+
+#[test]
+fn a_client_that_a_network_policy_admits_is_not_said_to_use_it() {
+    let mut pods = String::new();
+    for name in ["server", "kept", "dropped"] {
+        pods.push_str(&format!(
+            "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: {name}, namespace: shop, labels: {{app: {name}}}}}\n\
+             spec: {{containers: [{{name: a, image: 'a:1'}}]}}\n\
+             ---\napiVersion: v1\nkind: Service\nmetadata: {{name: {name}, namespace: shop}}\n\
+             spec: {{selector: {{app: {name}}}, ports: [{{port: 80}}]}}\n"
+        ));
+    }
+    let policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: only, namespace: shop}
+spec: {podSelector: {matchLabels: {app: server}}, ingress: [{from: [{podSelector: {}}]}]}\n";
+    let team = without_project(&[("app/pods.yaml", &pods), ("app/policy.yaml", policy)]);
+    team.write("app/policy.yaml", &policy.replace("{}", "{matchLabels: {app: kept}}"));
+    let text = team.ok("cs -q diff");
+    assert!(text.contains("Used by Pod shop/server, which does not change"), "{text}");
+    assert!(text.contains("Stops naming these clients: Pod shop/dropped"), "{text}");
+    assert!(!text.contains("shop/kept") && !text.contains("Service shop/dropped"), "{text}");
+}
+
+#[test]
+fn a_version_that_is_not_served_any_more_is_a_possible_outage_of_the_same_class() {
+    let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition
+metadata: {name: toys.shop.example}
+spec:
+  group: shop.example
+  scope: Namespaced
+  names: {kind: Toy, plural: toys}
+  versions:
+  - {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}
+  - {name: v1beta1, served: true, storage: false, schema: {openAPIV3Schema: {type: object}}}\n";
+    let team = without_project(&[("app/toys.yaml", definition)]);
+    let text =
+        team.says("sed -i /v1beta1/d app/toys.yaml; cs -q diff --fail-on outage", 2, "v1beta1");
+    assert!(text.contains("OUTAGE (possible)"), "{text}");
+}
+
+#[test]
+fn all_verbs_on_metrics_are_no_takeover() {
+    for (group, is_takeover) in [("external.metrics.k8s.io", false), ("apps", true)] {
+        let team = without_project(&[("app/a.yaml", &config_map("a"))]);
+        let role = format!(
+            "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {{name: reader}}\n\
+             rules: [{{apiGroups: [{group}], resources: ['*'], verbs: ['*']}}]\n"
+        );
+        team.write("app/role.yaml", &role);
+        let text = team.ok("cs -q diff");
+        assert_eq!(text.contains("take over"), is_takeover, "{text}");
+    }
+}
+
+#[test]
+fn a_repair_is_not_denied_for_an_embedded_file_that_it_leaves_alone() {
+    let map = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: shop}\n\
+        data: {a.json: '{\"port\": PORT}'}\n";
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", FLUX),
+        ("app/kustomization.yaml", "resources: [a.yaml, a.yaml]\n"),
+        ("app/a.yaml", map),
+    ]);
+    team.write("app/kustomization.yaml", "resources: [a.yaml]\n");
+    let text = team.ok(&with_programs("cs -q diff"));
+    assert!(text.starts_with("Repairs the build") && !text.contains("DENIED"), "{text}");
+    assert!(text.contains("WARNING by policy schema_mismatch"), "{text}");
+}
+
+#[test]
+fn a_workload_goes_with_its_budget_unless_an_application_may_have_more_such_pods() {
+    let canary = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: canary}
+spec:
+  selector: {matchLabels: {app: canary}}
+  template: {metadata: {labels: {app: canary}}, spec: {containers: [{name: a, image: 'a:1'}]}}
+---
+apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: canary}
+spec: {minAvailable: 1, selector: {matchLabels: {app: canary}}}\n";
+    let own = super::nothing_invented::application("path: app");
+    let other = own.replace("name: app", "name: other");
+    let remote = other.replace("path: app", "chart: web, targetRevision: 1.0.0");
+    let remote = remote.replace("git.example/shop", "charts.example");
+    for (neighbor, is_denied) in
+        [(other.replace("path: app", "path: other"), false), (remote, true)]
+    {
+        let team = without_project(&[
+            ("root/app.yaml", &own),
+            ("root/other.yaml", &neighbor),
+            ("other/b.yaml", &config_map("b")),
+            ("app/a.yaml", &config_map("a")),
+            ("app/canary.yaml", canary),
+        ]);
+        let text = team.ok(&with_programs("rm app/canary.yaml; cs -q diff"));
+        assert!(text.starts_with("OUTAGE"), "{text}");
+        assert_eq!(text.contains("guard_and_guarded"), is_denied, "{text}");
+    }
+}

@@ -58,6 +58,7 @@ fn a_copy_of_an_unchanged_secret_stays_hidden() {
     for (value, copy, shown) in [
         ("stringData: {a: zebra, short: e}", "zebra", "one"),
         ("data: {a: emVicmE=}", "zebra", "one"),
+        ("stringData: {a: Zq7}", "pin-Zq7", "one"),
         ("stringData: {a: zebra, number: 04711}", "04711", "other/b.yaml"),
     ] {
         let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: a}}\n{value}\n");
@@ -69,4 +70,14 @@ fn a_copy_of_an_unchanged_secret_stays_hidden() {
         let text = review(&team, &format!("sed -i s/one/{copy}/ other/b.yaml"));
         assert!(text.contains(shown) && !text.contains(copy), "{text}");
     }
+}
+
+#[test]
+fn an_edit_with_an_escape_of_flux_is_shown_once() {
+    let root = super::diff::FLUX.replace("spec: {", "spec: {postBuild: {substitute: {a: b}}, ");
+    let map = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: shop}
+data:\n  map.txt: |\n    name: first\n    label: $${first}\n";
+    let team = without_project(&[("cluster/app.yaml", &root), ("app/a.yaml", map)]);
+    let text = review(&team, "sed -i s/first/second/ app/a.yaml");
+    assert!(text.contains("${second}") && !text.contains("Changed source"), "{text}");
 }

@@ -484,3 +484,60 @@ fn a_second_way_into_a_bootstrapped_directory_is_no_second_cluster() {
     let text = review(&team, "rm web/claim.yaml");
     assert!(text.contains("Plan: 1 to destroy"), "{text}");
 }
+
+#[test]
+fn a_directory_whose_parts_are_deployed_is_no_build_of_its_own() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: infra/certs/prod")),
+        ("root/plugin.yaml", &application("path: ., plugin: {}").replace(": app,", ": other,")),
+        ("infra/certs/prod/kustomization.yaml", "resources: [a.yaml]\n"),
+        ("infra/certs/prod/a.yaml", &config_map("a")),
+    ]);
+    team.write("infra/certs/kustomization.yaml", "resources: [missing.yaml]\n");
+    let text = review(&team, "true");
+    assert!(text.contains("+resources: [missing.yaml]") && !text.contains("BROKEN"), "{text}");
+}
+
+#[test]
+fn a_hook_that_goes_or_gets_another_name_destroys_nothing() {
+    let job = "apiVersion: batch/v1\nkind: Job\n\
+        metadata: {name: migrate-one, annotations: {argocd.argoproj.io/hook: Sync}}\n\
+        spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: 'a:1'}]}}}\n";
+    for (edit, said) in [
+        ("rm app/job.yaml", "Stops running Job shop/migrate-one"),
+        ("sed -i s/migrate-one/migrate-two/ app/job.yaml", "Plan: 1 to add."),
+    ] {
+        let team = without_project(&[
+            ("root/app.yaml", &application("path: app")),
+            ("app/a.yaml", &config_map("a")),
+            ("app/job.yaml", job),
+        ]);
+        let text = review(&team, edit);
+        assert!(text.contains(said), "{text}");
+        assert!(!text.contains("to destroy") && !text.contains("work in flight"), "{text}");
+    }
+    // A Flux Kustomization prunes it like any other Job.
+    let team = without_project(&[
+        ("cluster/app.yaml", super::diff::FLUX),
+        ("app/a.yaml", &config_map("a")),
+        (
+            "app/job.yaml",
+            &job.replace("argocd.argoproj.io/hook: Sync", "helm.sh/hook: pre-upgrade"),
+        ),
+    ]);
+    let text = review(&team, "rm app/job.yaml");
+    assert!(text.contains("1 to destroy"), "{text}");
+}
+
+#[test]
+fn a_variable_as_a_destination_gives_a_readable_name() {
+    let remote = application("path: app").replace("{namespace", "{server: '${SERVER}', namespace");
+    let other = remote.replace("SERVER", "OTHER").replace("name: app", "name: other");
+    let team = without_project(&[
+        ("root/app.yaml", &remote),
+        ("root/other.yaml", &other),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/a.yaml");
+    assert!(text.contains("root-server"), "{text}");
+}

@@ -318,13 +318,20 @@ fn a_value_that_is_looked_up_is_not_compared() {
 }
 
 #[test]
-fn flux_refuses_an_encrypted_secret_without_decryption() {
+fn flux_refuses_an_encrypted_secret_or_applies_its_ciphertext_without_decryption() {
     let decrypting = FLUX.replace("spec: {", "spec: {decryption: {provider: sops}, ");
-    for (root, is_refused) in [(FLUX, true), (&decrypting, false)] {
+    for (root, field, is_refused, warns) in [
+        (FLUX, "data", true, false),
+        (FLUX, "stringData", false, true),
+        (&decrypting, "data", false, false),
+        (&decrypting, "stringData", false, false),
+    ] {
         let team = without_project(&[("cluster/app.yaml", root), ("app/a.yaml", &config_map("a"))]);
-        team.write("app/login.yaml", &encrypted("login", "shop", &["password"]));
+        let secret = encrypted("login", "shop", &["password"]).replace("stringData", field);
+        team.write("app/login.yaml", &secret);
         let text = team.ok(&with_programs("cs -q diff"));
         assert_eq!(text.starts_with("WILL NOT APPLY"), is_refused, "{text}");
+        assert_eq!(text.contains("WARNING by policy undecrypted_secret"), warns, "{text}");
     }
 }
 
@@ -342,4 +349,34 @@ fn flux_waits_for_a_new_version_of_a_chart_in_git() {
     };
     assert!(waits("sed -i s/small/large/ chart/values.yaml"));
     assert!(!waits("sed -i s/1.0.0/1.0.1/ chart/Chart.yaml"));
+}
+
+#[test]
+fn a_chart_that_cannot_be_rendered_gives_up_no_definition() {
+    let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
+        metadata: {name: toys.shop.example}\nspec: {group: shop.example, names: {kind: Toy}}\n";
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", FLUX),
+        ("app/release.yaml", RELEASE),
+        ("chart/Chart.yaml", CHART),
+        ("chart/crds/toys.yaml", definition),
+        ("chart/values.yaml", "web: {size: small}\n"),
+        ("chart/templates/web.yaml", SIZE),
+    ]);
+    let edit =
+        "sed -i 's/GitRepository, name: flux-system/HelmRepository, name: far/' app/release.yaml";
+    let text = team.ok(&with_programs(&format!("{edit}; cs -q diff")));
+    assert!(text.contains("Not rendered, and not deleted: CustomResourceDefinition"), "{text}");
+    assert!(!text.contains("unmanaged") && !text.contains("to forget"), "{text}");
+}
+
+#[test]
+fn many_variables_that_are_not_set_take_one_line() {
+    let root = FLUX.replace("spec: {", "spec: {postBuild: {substitute: {other: a}}, ");
+    let map = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: shop}\n\
+        data: {size: small, script: 'run ${A} ${B} ${C} ${D} ${E}'}\n";
+    let team = without_project(&[("cluster/app.yaml", &root), ("app/a.yaml", map)]);
+    let text = team.ok(&with_programs("sed -i s/small/large/ app/a.yaml; cs -q diff"));
+    assert_eq!(text.matches("is not set").count(), 1, "{text}");
+    assert!(text.contains("lists 4 more reasons"), "{text}");
 }

@@ -285,3 +285,22 @@ fn a_broken_chart_shows_the_edit_of_its_values_but_not_their_secret() {
     team.run(&with_programs("check"));
     team.ok("grep -rq 'colour: teal' plans; ! grep -r Zebra plans ../comment");
 }
+
+#[test]
+fn an_immutable_field_is_one_denial_or_a_replacement_by_the_controller() {
+    let volume = "      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]\n";
+    let review = |force: &str, manifest: &str| {
+        let team = without_project(&[
+            ("clusters/prod/app.yaml", &flux("app", force)),
+            ("app/web.yaml", manifest),
+        ]);
+        team.ok(&with_programs("sed -i 's/app: web/app: shop/' app/web.yaml; cs -q diff"))
+    };
+    let text = review("  force: true\n", WEB);
+    assert!(text.contains("-/+ Deployment shop/web") && !text.contains("DENIED"), "{text}");
+    assert!(!text.contains("WILL NOT APPLY") && !text.contains("BLOCKED"), "{text}");
+
+    let text = review("", &format!("{WEB}{volume}"));
+    assert!(text.starts_with("WILL NOT APPLY") && !text.contains("--allow-replace"), "{text}");
+    assert_eq!(text.matches("DENIED").count(), 1, "{text}");
+}

@@ -47,7 +47,7 @@ fn a_replacement_is_planned_at_once_and_a_hook_in_any_project() {
         [("manifests/job.yaml", job("")), ("staging/job.yaml", job("helm.sh/hook: pre-upgrade"))];
     let office = Office::new("", &files.each_ref().map(|(path, text)| (*path, text.as_str())), "");
     let edit = |folder: &str| format!("branch one; sed -i s/a:1/a:2/ {folder}/job.yaml; planned");
-    office.says(&edit("manifests"), 0, "Deploying this fails until the old object is deleted");
+    office.says(&edit("manifests"), 0, "The old object must be deleted first");
     office.ok("ACCEPT='--accept will_not_apply' approve bob; verify");
 
     office.ok("branch one; sed -i '1i acceptable-denials = []' countersign.toml; onto_main");

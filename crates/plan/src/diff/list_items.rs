@@ -102,7 +102,8 @@ impl Pairing {
         }
     }
 
-    /// Pairs items that share more than half of their values, the most similar first.
+    /// Pairs items if more than half of the values of both are shared, the most similar first. So an
+    /// item that only gains values is still found when it doubles in size.
     fn join_similar(&mut self, old: &[Value], new: &[Value]) {
         if !(1..=MAX_COMPARISONS).contains(&self.old.len().saturating_mul(self.new.len())) {
             return;
@@ -113,8 +114,8 @@ impl Pairing {
         let (was, is) = (all(&self.old, old), all(&self.new, new));
         let mut candidates = Vec::new();
         for ((a, these), (b, those)) in was.iter().flat_map(|a| is.iter().map(move |b| (a, b))) {
-            let percent =
-                these.intersection(those).count() * 100 / these.len().max(those.len()).max(1);
+            let shared = 2 * these.intersection(those).count();
+            let percent = shared * 100 / (these.len() + those.len()).max(1);
             candidates.extend((percent > 50).then_some((std::cmp::Reverse(percent), *a, *b)));
         }
         candidates.sort_unstable();

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use countersign_manifest::document::effect::Change;
+use countersign_manifest::document::json::list;
 use serde_json::Value;
 
 use super::edits::count_changed_lines;
@@ -55,13 +56,18 @@ pub(super) fn fold(
 }
 
 fn without_schemas(change: &Change) -> Change {
+    let [old_names, new_names] = [&change.before, &change.after].map(|side| {
+        Vec::from_iter(list(side, "/spec/versions").iter().map(|version| version.get("name")))
+    });
     let mut stripped = change.clone();
     for side in [&mut stripped.before, &mut stripped.after] {
         let versions = Arc::make_mut(side).pointer_mut("/spec/versions");
         let versions = versions.and_then(Value::as_array_mut).into_iter().flatten();
         for version in versions.filter_map(Value::as_object_mut) {
             version.remove("schema");
-            if change.before.is_null() {
+            let name = version.get("name");
+            let comes_or_goes = !old_names.contains(&name) || !new_names.contains(&name);
+            if comes_or_goes {
                 version.remove("additionalPrinterColumns");
             }
         }

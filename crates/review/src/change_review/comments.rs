@@ -1,4 +1,4 @@
-//! Finds the comments that an author has added beside an edit.
+//! Finds the comments beside an edit: those that its author has added, and those that were there.
 
 use std::collections::BTreeSet;
 
@@ -22,12 +22,100 @@ const DIRECTIVES: [&str; 5] =
 /// A longer line of code is named by its key alone.
 const MAX_PLACE_BYTES: usize = 50;
 
+/// If more edited values of a file have a comment, those are documentation rather than warnings.
+const MAX_EXISTING_COMMENTS: usize = 2;
+
+/// Among more changed lines than this, a line with the same key may be another item's.
+const MAX_LINES_TO_REPLACEMENT: usize = 12;
+
 /// Lines of comments that follow each other.
 #[derive(Default, PartialEq, Eq, Hash)]
 pub(super) struct Comment {
     lines: Vec<String>,
     /// The code beside or below them, if the diff has it.
     place: Option<String>,
+    /// Whether they were there before the edit.
+    is_existing: bool,
+}
+
+/// The unchanged comments above or beside a value that is replaced, such as `# Do not upgrade`.
+pub(super) fn existing_comments(lines: &[DiffLine]) -> Vec<Comment> {
+    let mut comments = Vec::new();
+    let mut above = Vec::new();
+    for (position, line) in lines.iter().enumerate() {
+        match line {
+            DiffLine::Text(Side::Both, _, text) if without_comment(text).trim().is_empty() => {
+                match comment_in(text) {
+                    Some(comment) => above.push(comment),
+                    None => above.clear(),
+                }
+                continue;
+            }
+            DiffLine::Text(Side::Before, _, old) => {
+                if !above.is_empty() || comment_in(old).is_some() {
+                    let new = replacement_of(old, lines.get(position..).unwrap_or_default());
+                    comments.extend(new.and_then(|new| comment_of_value(&above, old, new)));
+                }
+            }
+            DiffLine::Text(..) | DiffLine::Meta(_) => {}
+        }
+        above.clear();
+    }
+    if comments.len() > MAX_EXISTING_COMMENTS {
+        comments.clear();
+    }
+    comments
+}
+
+/// What a line of YAML or HCL sets, with its indentation.
+fn key_of(line: &str) -> Option<&str> {
+    without_comment(line).split_once([':', '=']).map(|(key, _)| key)
+}
+
+/// The added line with the key of `old`, among the changed lines that `following` begins with.
+fn replacement_of<'l>(old: &str, following: &'l [DiffLine]) -> Option<&'l str> {
+    let key = key_of(old)?;
+    let changed = following.iter().map_while(|line| match line {
+        DiffLine::Text(side, _, text) if *side != Side::Both => Some((*side, text.as_str())),
+        DiffLine::Text(..) | DiffLine::Meta(_) => None,
+    });
+    let added = changed
+        .take(MAX_LINES_TO_REPLACEMENT)
+        .find(|(side, text)| *side == Side::After && key_of(text) == Some(key));
+    added.map(|(_, text)| text)
+}
+
+/// `None` unless a person has commented on the value that the `new` line replaces.
+fn comment_of_value(above: &[&str], old: &str, new: &str) -> Option<Comment> {
+    let key = key_of(old)?;
+    // Beside a hidden value, a comment may well have its predecessor.
+    if new.contains("(secret ") || new.contains("(hidden") {
+        return None;
+    }
+    let beside = comment_in(new).filter(|comment| comment_in(old) == Some(comment));
+    let texts = above.iter().copied().chain(beside).filter(|text| is_prose(text));
+    let lines = Vec::from_iter(texts.map(str::to_owned));
+    // A single word may end a sentence, but says nothing alone.
+    let has_words = lines.iter().any(|line| line.contains(' '));
+    has_words.then(|| Comment { lines, place: place_of(key.trim()), is_existing: true })
+}
+
+/// Whether a comment has words, and is neither for a tool nor code that is commented out.
+fn is_prose(comment: &str) -> bool {
+    let words = Vec::from_iter(comment.split_whitespace());
+    let is_code = match words.as_slice() {
+        [] | ["-" | "--", ..] | [_, "=", ..] => true,
+        [key] | [key, _] => key.ends_with(':'),
+        [..] => false,
+    };
+    !is_code
+        && comment.contains(char::is_alphanumeric)
+        && excerpt::is_readable(comment)
+        && !is_directive(comment)
+}
+
+fn is_directive(comment: &str) -> bool {
+    DIRECTIVES.iter().any(|start| comment.starts_with(start))
 }
 
 /// The comments on added lines that no removed line had, and no row has.
@@ -38,9 +126,9 @@ pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<Commen
     // A line that is commented out is no remark.
     removed.extend(texts_on(Side::Before, lines).map(str::trim));
     let is_remark = |comment: &&str| {
-        let is_directive = DIRECTIVES.iter().any(|start| comment.starts_with(start));
         let is_known = removed.contains(comment) || rows.have_comment(comment);
-        comment.contains(char::is_alphanumeric) && !(is_known || (is_new_file && is_directive))
+        comment.contains(char::is_alphanumeric)
+            && !(is_known || (is_new_file && is_directive(comment)))
     };
     let mut comments = Vec::new();
     let mut current = Comment::default();
@@ -100,14 +188,16 @@ pub(super) fn comment_notes(comments: Vec<(Vec<Comment>, &String)>, detail: Deta
     let mut notes = Vec::new();
     for (of_file, paths) in group_by(comments) {
         let has_several = of_file.len() > 1;
-        for (position, Comment { mut lines, place }) in of_file.into_iter().enumerate() {
+        for (position, Comment { mut lines, place, is_existing }) in of_file.into_iter().enumerate()
+        {
             more += lines.len().saturating_sub(room);
             lines.truncate(room);
             room -= lines.len();
             if lines.is_empty() {
                 continue;
             }
-            let mut line = vec![Span::text("Comment")];
+            let mut line =
+                vec![Span::text(if is_existing { "Existing comment" } else { "Comment" })];
             if position == 0 {
                 line.push(Span::text(" in "));
                 line.extend(comma_list(&paths, detail, |path| Span::name(*path)));

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
+use countersign_manifest::document::effect::{
+    Certainty, Change, Class, Flag, Renderer, TargetIdentity,
+};
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP};
 use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE, is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
@@ -12,7 +14,7 @@ use countersign_risk::objects::object_fields::annotation;
 
 use super::noise::{NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
-use super::{ChangeContext, bulk, edits, new_object};
+use super::{ChangeContext, bulk, edits, new_object, releases};
 use crate::change::ChangeItem;
 use crate::field_change::{FieldView, changed_fields};
 use crate::masking::PageMasker;
@@ -101,6 +103,13 @@ impl<'d> Describer<'d> {
                 description.risk.is_only_possible = true;
             }
         }
+        let is_dropped_hook = item.verb == Verb::Delete
+            && item.id.kind == "Job"
+            && item.class < Class::Outage
+            && runs_as_hook(target, &change);
+        if is_dropped_hook && description.risk.flags.is_empty() {
+            description.effects = vec![vec![Span::text("is a hook, so this deletes no run of it")]];
+        }
         if super::refusals::is_of_refused_application(self.page.plan, original)
             && !self.context.shows_sources
             && !description.risk.is_dangerous()
@@ -146,6 +155,7 @@ impl<'d> Describer<'d> {
         let mut object = ObjectChange {
             is_refused: item.is_refused,
             is_conditional: false,
+            is_dropped_hook,
             has_varying_values,
             may_change_secret: original.resource.is_secret()
                 && (has_varying_values || compared.is_none_or(|secret| secret.values_differ)),
@@ -158,6 +168,14 @@ impl<'d> Describer<'d> {
             is_unexamined: assessment.is_some_and(Assessment::is_guess),
             change,
         };
+        let mut reasons = assessment.into_iter().flat_map(|assessment| &assessment.reasons);
+        let only_loses_versions = bulk::is_definition(original)
+            && item.verb == Verb::Update
+            && item.class == Class::Outage
+            && reasons.all(|reason| reason.class < Class::Outage || reason.rule == "crd.unserved");
+        if only_loses_versions {
+            object.make_conditional("harmless if no client or manifest still uses that version");
+        }
         if gets_variables {
             object.make_conditional("unless each variable has the value that it replaces");
         }
@@ -354,6 +372,19 @@ impl<'d> Describer<'d> {
         }
         notes
     }
+}
+
+/// Whether Helm or Argo CD runs the old object as a hook, and so never prunes it. A Flux Kustomization
+/// knows no hooks. Source: `getSyncTasks` in gitops-engine.
+fn runs_as_hook(target: &TargetIdentity, change: &Change) -> bool {
+    let TargetIdentity::Directory { render: Some(renderer), .. } = target else { return false };
+    let is_of_helm = !annotation(&change.before, "helm.sh/hook").is_empty();
+    let is_of_argo_cd =
+        !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
+    if *renderer == Renderer::Argocd {
+        return is_of_helm || is_of_argo_cd;
+    }
+    is_of_helm && (*renderer == Renderer::Helm || releases::release_label(change).is_some())
 }
 
 /// Whether each changed field has a `${VARIABLE}` in place of a part of its old value.

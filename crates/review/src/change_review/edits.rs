@@ -14,12 +14,12 @@ use countersign_plan::built::secrets;
 use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 
-use super::comments::{added_comments, comment_in, comment_notes};
+use super::comments::{added_comments, comment_in, comment_notes, existing_comments};
 use super::object::{ObjectChange, Part};
 use super::row_values::RowValues;
 use super::rows::Entry;
 use super::unread::lacks_old_side;
-use super::{ChangeContext, group_by};
+use super::{ChangeContext, group_by, moved_lines};
 use crate::masking::PageMasker;
 use crate::span::Span;
 use crate::text_diff::{self, DiffLine, FileDiff};
@@ -123,7 +123,7 @@ enum Reading {
 pub(super) struct ShownEdits {
     /// With the hunks that no row explains.
     pub(super) edits: Vec<Edit>,
-    /// The comments that were added in the other hunks.
+    /// The comments beside the edits of the other hunks.
     pub(super) comments: Vec<Part>,
 }
 
@@ -302,9 +302,8 @@ pub(super) fn unexplained<'e>(
     let mut open = Vec::new();
     for (edit, reading) in edits {
         let hunks = split_hunks(edit.whole_lines());
-        let mut explained = Vec::new();
-        let mut shown = Vec::new();
-        for (hunk, as_shown) in hunks.iter().zip(split_hunks(&edit.diff.lines)) {
+        let mut are_explained = Vec::new();
+        for hunk in &hunks {
             let is_explained = match reading {
                 // Not in a comment or a log: the file may have a secret that no rule finds.
                 Reading::Cause if context.masker.is_none() && edit.adds_settings() => {
@@ -325,13 +324,25 @@ pub(super) fn unexplained<'e>(
                 Reading::PossibleCause => values.take_fields(hunk),
                 Reading::NoEffect | Reading::OnlyText => false,
             };
+            are_explained.push(is_explained);
+        }
+        moved_lines::show_both_ends(&hunks, &mut are_explained);
+        let mut explained = Vec::new();
+        let mut shown = Vec::new();
+        let forms = hunks.iter().zip(split_hunks(&edit.diff.lines));
+        for ((hunk, as_shown), is_explained) in forms.zip(are_explained) {
             if is_explained {
                 explained.extend_from_slice(hunk);
             } else {
                 shown.extend_from_slice(as_shown);
             }
         }
-        comments.push((added_comments(&explained, &values), &edit.path));
+        let mut of_file = added_comments(&explained, &values);
+        // Not in a comment or a log: an old remark may have a secret that no rule finds.
+        if context.masker.is_none() {
+            of_file.extend(existing_comments(&explained));
+        }
+        comments.push((of_file, &edit.path));
         if !shown.is_empty() {
             if may_publish_secret && reading == Reading::PossibleCause && edit.changes_values() {
                 let note = "\\ Its edits may become a Secret: read them in Git.";

@@ -57,7 +57,7 @@ fn shorten_image(field: &FieldView) -> Option<FieldView> {
     })
 }
 
-/// Nobody can read the values of a SealedSecret.
+/// Nobody can read the values of a SealedSecret, or those that SOPS encrypts.
 fn shorten_ciphertext(field: &FieldView) -> Option<FieldView> {
     let is_ciphertext = |text: &String| {
         excerpt::is_long(text)
@@ -65,11 +65,19 @@ fn shorten_ciphertext(field: &FieldView) -> Option<FieldView> {
     };
     let is_sealed = field.path.as_str().starts_with("/spec/encryptedData/")
         && field.before.iter().chain(&field.after).all(is_ciphertext);
-    is_sealed.then(|| FieldView {
+    let is_of_sops = field.before.iter().chain(&field.after).all(|text| is_sops_ciphertext(text));
+    (is_sealed || is_of_sops).then(|| FieldView {
         before: field.before.as_ref().map(|_| "(encrypted, old)".to_owned()),
         after: field.after.as_ref().map(|_| "(encrypted, new)".to_owned()),
         ..field.clone()
     })
+}
+
+/// Whether a long value is all `ENC[AES256_GCM,data:...,iv:...,tag:...,type:str]`.
+fn is_sops_ciphertext(text: &str) -> bool {
+    let inner = text.strip_prefix("ENC[AES256_GCM,data:").and_then(|rest| rest.strip_suffix(']'));
+    let is_encoded = |c: u8| c.is_ascii_alphanumeric() || b"+/=,:".contains(&c);
+    excerpt::is_long(text) && inner.is_some_and(|inner| inner.bytes().all(is_encoded))
 }
 
 fn line_diff(field: &FieldView, detail: Detail) -> FileDiff {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::document::denial::AcceptableRule;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file::{is_unknown_effect, path_of};
+use countersign_manifest::document::effect::PreviewState;
 use countersign_plan::built::records::subject_of;
 use countersign_policy::verdict::{Finding, acceptable_rule};
 
@@ -20,6 +21,7 @@ use crate::{Detail, Page};
 /// The package of the built-in rules.
 const BUILT_IN: &str = "countersign.";
 const INCOMPLETE: &str = "countersign.plan.incomplete";
+const STATEFUL_REMOVED: &str = "countersign.destruction.stateful_removed";
 
 /// The built-in warnings that only repeat a class, a flag or a note of a row.
 const REPEATING_WARNINGS: [&str; 6] = [
@@ -132,7 +134,14 @@ pub(crate) fn of_plan(
         && effect.target.is_text()
         && effect.impact.unresolved.is_empty()
         && !effect.impact.truncated;
-    all.retain(|(.., finding)| !(repeats_refusal && finding.rule == INCOMPLETE));
+    // So is the replacement that it would take, which nothing here carries out.
+    let is_blocked = |id: &String| {
+        changes.get(id).is_some_and(|change| change.preview.state == PreviewState::Blocked)
+    };
+    all.retain(|(.., finding)| {
+        let is_about_replacement = finding.rule == STATEFUL_REMOVED && is_blocked(&finding.change);
+        !(repeats_refusal && (finding.rule == INCOMPLETE || is_about_replacement))
+    });
 
     let mut findings = Vec::new();
     for (severity, demand, finding) in all {

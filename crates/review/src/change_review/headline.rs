@@ -5,15 +5,14 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::PlanWarningCause;
-use countersign_manifest::kustomization::split;
 use countersign_project::config::is_production;
 use unicode_width::UnicodeWidthStr as _;
 
 use super::edits::Edit;
+use super::headline_gaps::{gap_sentence, unrendered_edits, unrendered_environments, without_rows};
 use super::object::Restart;
 use super::opening::{
-    Opening, about_one, chart_upgrade, danger, new_images, plans_where, replaced_value,
-    shared_value,
+    Opening, about_one, chart_upgrade, danger, new_images, plans_where, shared_value,
 };
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
@@ -22,12 +21,12 @@ use super::unread::{
     fails_only_in_new_applications, repairs_build, repairs_entry_point, was_broken_before,
 };
 use super::{ChangeContext, ChangeReview};
-use crate::span::{Line, Span, comma_list, plain};
+use crate::span::{Line, Span, plain};
 use crate::verb::Verb;
 use crate::{Detail, labels};
 
 /// A sentence that is not needed is left out if the line would be wider than this.
-const MAX_COLUMNS: usize = 100;
+pub(super) const MAX_COLUMNS: usize = 100;
 
 /// The start of a review. It begins with our own words, never with a name.
 #[derive(Debug, Default)]
@@ -162,8 +161,9 @@ pub(crate) fn headline(
     if let Some(word) = &alarm
         && width(&line) + width(&reach) > room
     {
-        let reached = &plans_of(&entries) | &plans_where(plans, |plan| plan.first_unread.is_some());
-        let line = short_alarm(&opening, &reached, places, MAX_COLUMNS.saturating_sub(word.len()));
+        let unread = plans_where(plans, |plan| plan.first_unread.is_some());
+        let room = MAX_COLUMNS.saturating_sub(word.len());
+        let line = short_alarm(&opening, &plans_of(&entries), &unread, places, room);
         return Headline { alarm, line, errors };
     }
 
@@ -239,7 +239,17 @@ fn not_compared(
 
 /// An alarm that is too long leaves more and more to the lines below: its gaps, the namespace of its
 /// object, its places unless one is production, other objects, and at last the name.
-fn short_alarm(opening: &Opening, reached: &PlanSet, places: &Places, room: usize) -> Line {
+fn short_alarm(
+    opening: &Opening,
+    changed: &PlanSet,
+    unread: &PlanSet,
+    places: &Places,
+    room: usize,
+) -> Line {
+    let reached = &(changed | unread);
+    let others = places.besides(reached, &opening.plans);
+    let is_certain = others == places.besides(changed, &opening.plans);
+    let lead = if is_certain { " Also changes " } else { " May also change " };
     let action = without_groups(opening.brief_action.as_ref().unwrap_or(&opening.action).clone());
     let sentence = |action: &[Span], name: fn(&ResourceId) -> Span, has_places: bool| {
         let mut line = if has_places { places.in_sentence(&opening.plans) } else { Line::new() };
@@ -250,11 +260,8 @@ fn short_alarm(opening: &Opening, reached: &PlanSet, places: &Places, room: usiz
                 .map(|span| if let Span::Object(id) = span { name(id) } else { span.clone() }),
         );
         line.push(Span::text("."));
-        let others = places.besides(reached, &opening.plans);
         if has_places && !others.is_empty() {
-            line.extend(
-                [vec![Span::text(" Also changes ")], others, vec![Span::text(".")]].concat(),
-            );
+            line.extend([vec![Span::text(lead)], others.clone(), vec![Span::text(".")]].concat());
         }
         line
     };
@@ -301,7 +308,10 @@ fn first_sentence(opening: &Opening, has_alarm: bool, places: &Places, room: usi
         } else {
             [capitalize(action.clone()), place].concat()
         };
-        line.push(Span::text("."));
+        // A shortened digest ends with dots of its own.
+        if !plain(&line, Detail::Folded).ends_with("...") {
+            line.push(Span::text("."));
+        }
         line
     };
     let whole = sentence(&opening.action);
@@ -342,7 +352,7 @@ fn production_namespace(entries: &[&Entry<'_>], line: &[Span]) -> Line {
     }
 }
 
-fn width(line: &[Span]) -> usize {
+pub(super) fn width(line: &[Span]) -> usize {
     plain(line, Detail::Folded).width()
 }
 
@@ -406,93 +416,5 @@ fn others(entries: &[&Entry<'_>], told: &BTreeSet<usize>) -> Option<String> {
     match others().filter(|(_, entry)| entry.first.description.risk.is_dangerous()).count() {
         0 => Some(format!(" {count}.")),
         dangerous => Some(format!(" {count}, {dangerous} dangerous.")),
-    }
-}
-
-/// ` Edits staging/.`, if only the path of an edit that was not rendered tells of that environment.
-fn unrendered_environments(edits: &[Edit], places: &Places, context: ChangeContext<'_>) -> Line {
-    let unrendered = edits.iter().filter(|edit| !edit.is_rendered());
-    let folders: BTreeSet<&str> =
-        unrendered.flat_map(|edit| split(&edit.path).0.split('/')).collect();
-    let mut names = context.environment_folders.to_vec();
-    names.retain(|name| folders.contains(name) && !places.has_environment(name));
-    if names.is_empty() {
-        return Line::new();
-    }
-    let names = comma_list(&names, Detail::Folded, |name| Span::name(format!("{name}/")));
-    [vec![Span::text(" Edits ")], names, vec![Span::text(".")]].concat()
-}
-
-/// It names the places that only a gap reaches, because no row has them.
-fn gap_sentence(
-    plans: &[PlanChanges<'_>],
-    told: &PlanSet,
-    places: &Places,
-    context: ChangeContext<'_>,
-) -> Line {
-    let unread = plans_where(plans, |plan| plan.first_unread.is_some());
-    if !places.besides(&unread, told).is_empty() {
-        let start = vec![Span::text(" A part was not rendered")];
-        return [start, places.in_sentence(&unread), vec![Span::text(".")]].concat();
-    }
-    let sentence =
-        context.gap_summary.or((!unread.is_empty()).then_some("A part was not rendered."));
-    Vec::from_iter(sentence.map(|sentence| Span::text(format!(" {sentence}"))))
-}
-
-/// `Changes tag 1.4 -> 1.5 in prod. Not rendered: effect unknown.`, where only diffs follow.
-fn unrendered_edits(
-    plans: &[PlanChanges<'_>],
-    edits: &[Edit],
-    places: &Places,
-    context: ChangeContext<'_>,
-) -> Option<Line> {
-    let unread = plans_where(plans, |plan| plan.first_unread.is_some());
-    if (unread.is_empty() && context.gap_summary.is_none()) || edits.iter().all(Edit::is_rendered) {
-        return None;
-    }
-    let sentence = |what: Line| {
-        let end = vec![Span::text(". Not rendered: effect unknown.")];
-        [vec![Span::text("Changes ")], what, places.in_sentence(&unread), end].concat()
-    };
-    let mut candidates = Vec::from_iter(replaced_value(edits));
-    if let [only] = edits {
-        candidates
-            .extend([only.path.as_str(), split(&only.path).1].map(|name| vec![Span::name(name)]));
-    }
-    let fitting = candidates.into_iter().map(sentence).find(|line| width(line) <= MAX_COLUMNS);
-    let count = labels::count(super::file_diffs::count_files(edits) as u64, "source file");
-    Some(fitting.unwrap_or_else(|| sentence(vec![Span::text(count)])))
-}
-
-/// Never claims that nothing changes if a part was not read.
-fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
-    let subject = Span::explanation(context.subject);
-    if let Some(name) = plans.iter().find_map(|plan| plan.first_unread.clone()) {
-        return vec![
-            Span::text("The effect is unknown: "),
-            name,
-            Span::text(" could not be rendered."),
-        ];
-    }
-    if let Some(summary) = context.gap_summary {
-        if !plans.is_empty() {
-            return vec![Span::text(format!("No rendered object shows an effect. {summary}"))];
-        }
-        return vec![Span::text("No review of "), subject, Span::text(format!(". {summary}"))];
-    }
-    let has_noise =
-        plans.iter().flat_map(|plan| &plan.objects).any(|object| !object.omitted.is_empty());
-    let has_varying_values =
-        plans.iter().flat_map(|plan| &plan.objects).any(|object| object.has_varying_values);
-    if has_varying_values && !has_noise {
-        return vec![Span::text("No value that can be compared changes.")];
-    }
-    match (has_noise, plans.is_empty()) {
-        (true, _) => {
-            vec![Span::text("Only version labels, checksums, defaults or empty fields change.")]
-        }
-        (false, true) => vec![Span::text("No object changes in "), subject, Span::text(".")],
-        (false, false) => vec![Span::text("No rendered object shows what the edits do.")],
     }
 }

@@ -185,6 +185,8 @@ pub(crate) struct ObjectChange {
     pub(crate) is_refused: bool,
     /// Whether it may not happen at all.
     pub(crate) is_conditional: bool,
+    /// Whether it is a Job that leaves the hooks of a release. Nothing deletes its last run.
+    pub(super) is_dropped_hook: bool,
     /// Whether it has values that are random, and so differ between any two builds.
     pub(crate) has_varying_values: bool,
     /// Whether it is a Secret, and no build has found that its values stay.

@@ -21,7 +21,8 @@ struct Assignment {
 
 impl Assignment {
     fn new(is_new: bool, name: &str, value: &str) -> Self {
-        Self { is_new, name: name.to_owned(), value: value.to_owned() }
+        // Flux deploys the escape `$${` as `${`.
+        Self { is_new, name: name.to_owned(), value: value.replace("$${", "${") }
     }
 
     /// The values inside `[a, b]` or `{a: b}`; empty for a scalar.

@@ -138,6 +138,8 @@ fn counts_as(object: &ObjectChange) -> &'static [&'static str] {
         (Verb::Forget | Verb::Leave, _) => &["forget"],
         // A hook runs again, and nothing is lost.
         (Verb::Replace, _) if hook::is_made_anew(&object.change.after) => &["change"],
+        (_, Mark::Replace) if object.is_dropped_hook => &["add"],
+        (_, Mark::Delete) if object.is_dropped_hook => &["forget"],
         (_, Mark::Create) => &["add"],
         (_, Mark::Update) => &["change"],
         (_, Mark::Delete) => &["destroy"],

@@ -160,15 +160,28 @@ pub(super) fn fails_only_in_new_applications(effect: &Effect) -> bool {
     applications.all(|application| application.is_some_and(|id| added.contains(&id)))
 }
 
-/// Takes out the definitions that a broken plan leaves behind, and names them in a line. A chart that fails
-/// to build gives up none, and the plan does not say whose they are.
+/// Whether an application is rendered less after the change than before it.
+fn opens_gap(effect: &Effect) -> bool {
+    let mut records =
+        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
+    records.any(|record| {
+        BuildGap::of_side(&record.after).reason_count()
+            > BuildGap::of_side(&record.before).reason_count()
+    })
+}
+
+/// Takes out the definitions that a plan with a new gap leaves behind, and names them in a line. A chart
+/// that is not rendered gives up none, and the plan does not say whose they are.
 pub(super) fn take_kept_definitions(
     effect: &Effect,
     items: &mut Vec<ChangeItem>,
     detail: Detail,
 ) -> Option<Line> {
+    if !effect.is_broken() && !opens_gap(effect) {
+        return None;
+    }
     let kept = Vec::from_iter(items.extract_if(.., |item| {
-        item.verb == Verb::Leave && item.id.kind == "CustomResourceDefinition" && effect.is_broken()
+        item.verb == Verb::Leave && item.id.kind == "CustomResourceDefinition"
     }));
     let mut line = vec![Span::text("Not rendered, and not deleted: ")];
     line.extend(comma_list(&kept, detail, |item| Span::Object(item.id.clone())));

@@ -359,3 +359,61 @@ fn punctuation_in_a_subject_is_not_escaped() {
         print(&[plan("prod", &[new_image("apps/Deployment/shop/web", "1", "2")])], context);
     assert!(text.contains("don't cut t..."), "{text}");
 }
+
+#[test]
+fn a_remark_on_a_replaced_value_is_shown_unless_it_is_for_a_tool() {
+    for (file, shown) in [
+        ("# Keep this\n# small.\nsize: small\n", Some("Keep this small.")),
+        ("size: small # Never raise it\n", Some("Never raise it")),
+        ("# Keep both\nsize: small\nother: small\n", Some("Keep both")),
+        ("# About the name\nname: a\nsize: small\n", None),
+        ("# renovate: datasource=docker depName=a\nsize: small\n", None),
+        ("# size: tiny\nsize: small\n", None),
+    ] {
+        let edits = [edit("a.yaml", file, &file.replace(": small", ": large"))];
+        let sized = |size: &str| json!({"data": {"size": size, "other": size}});
+        let plan = plan("prod", &[update("/ConfigMap/shop/web", sized("small"), sized("large"))]);
+        let plans = with_edits(plan, &edits);
+        let masker = Masker::with_secrets([]);
+        let [_, comment] =
+            print(&plans, ChangeContext { masker: Some(&masker), ..ChangeContext::default() });
+        assert!(!comment.contains("Existing comment"), "{comment}");
+        let [text, _] = print(&plans, ChangeContext::default());
+        let line = text.lines().find_map(|line| line.strip_prefix("Existing comment in a.yaml: "));
+        assert_eq!(line.map(|line| line.trim_matches('"')), shown, "{text}");
+    }
+}
+
+#[test]
+fn ciphertext_of_sops_is_left_out_unless_it_has_other_text() {
+    let encrypted = |data: &str, rest: &str| {
+        let value = format!("ENC[AES256_GCM,data:{},iv:aXY=,type:str]{rest}", data.repeat(200));
+        json!({"data": {"values": value}})
+    };
+    for (rest, is_left_out) in [("", true), ("; reboot [now]", false)] {
+        let text = text_of(&[update(
+            "/ConfigMap/shop/web",
+            encrypted("QUJD", ""),
+            encrypted("REVG", rest),
+        )]);
+        assert_eq!(text.contains("(encrypted, old) -> (encrypted, new)"), is_left_out, "{text}");
+    }
+}
+
+#[test]
+fn a_shortened_commit_ends_the_first_sentence() {
+    let text = text_of(&[new_image("apps/Deployment/shop/web", "1.0", &"a1".repeat(20))]);
+    assert!(!text.contains("...."), "{text}");
+}
+
+#[test]
+fn a_line_that_moves_is_not_shown_as_removed() {
+    let between = "a: 1\nb: 1\nc: 1\nd: 1\ne: 1\nf: 1\n";
+    let before = format!("cordon: always\n{between}size: small\n");
+    let after = format!("{between}cordon: always\nsize: large\n");
+    let sized = |size: &str| json!({"data": {"size": size}});
+    let plan = plan("prod", &[update("/ConfigMap/shop/web", sized("small"), sized("large"))]);
+    let plans = with_edits(plan, &[edit("a.yaml", &before, &after)]);
+    let [text, _] = print(&plans, ChangeContext::default());
+    assert_eq!(text.contains("-cordon"), text.contains("+cordon"), "{text}");
+}

@@ -90,6 +90,11 @@ fn list_items_are_matched_by_key_or_by_likeness() {
                 "+ a[0:secrets].verbs[1]  list",
             ],
         ),
+        (
+            json!([{"kind": "A", "paths": ["x"]}]),
+            json!([{"kind": "B"}, {"kind": "A", "paths": ["x", "y", "z"]}]),
+            vec!["+ a[0]  {kind: B}", "+ a[1].paths[1]  y", "+ a[1].paths[2]  z"],
+        ),
     ] {
         assert_eq!(shown(before, after), lines);
     }

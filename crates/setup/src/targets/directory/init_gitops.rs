@@ -230,7 +230,8 @@ impl Gitops {
             for destination in [None].into_iter().chain(destinations.iter().map(Some)) {
                 // A cluster whose name is not in Git goes by that of its Secret.
                 let cluster = destination.map(|name| {
-                    name.trim_start_matches("https://").replace(UNKNOWN, "").replace('/', "-")
+                    let name = name.trim_start_matches("https://").replace(UNKNOWN, "");
+                    name.replace('/', "-").replace(['$', '{', '}'], "")
                 });
                 let environment = environment.clone().or_else(|| environment_in(cluster.as_ref()?));
                 let wanted = cluster.map_or(path.clone(), |cluster| format!("{path}-{cluster}"));

@@ -73,7 +73,8 @@ impl Search<'_> {
         // The empty path stands for all that an application might read.
         let has_unseen =
             survey.reached.contains("") || !survey.unbuilt.is_empty() || !survey.deploys_own_files;
-        has_unseen && !is_left_out
+        // Applications that deploy its parts leave nothing for another one to deploy as a whole.
+        has_unseen && !is_left_out && !survey.reaches_within(&folder)
     }
 
     fn builds(&self) -> Vec<Build> {

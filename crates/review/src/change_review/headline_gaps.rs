@@ -1,0 +1,106 @@
+//! What the first line of a review says about the parts that were not rendered.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::kustomization::split;
+
+use super::ChangeContext;
+use super::edits::Edit;
+use super::headline::{MAX_COLUMNS, width};
+use super::opening::{plans_where, replaced_value};
+use super::places::{Places, PlanSet};
+use super::plan_changes::PlanChanges;
+use crate::span::{Line, Span, comma_list};
+use crate::{Detail, labels};
+
+/// ` Edits staging/.`, if only the path of an edit that was not rendered tells of that environment.
+pub(super) fn unrendered_environments(
+    edits: &[Edit],
+    places: &Places,
+    context: ChangeContext<'_>,
+) -> Line {
+    let unrendered = edits.iter().filter(|edit| !edit.is_rendered());
+    let folders: BTreeSet<&str> =
+        unrendered.flat_map(|edit| split(&edit.path).0.split('/')).collect();
+    let mut names = context.environment_folders.to_vec();
+    names.retain(|name| folders.contains(name) && !places.has_environment(name));
+    if names.is_empty() {
+        return Line::new();
+    }
+    let names = comma_list(&names, Detail::Folded, |name| Span::name(format!("{name}/")));
+    [vec![Span::text(" Edits ")], names, vec![Span::text(".")]].concat()
+}
+
+/// It names the places that only a gap reaches, because no row has them.
+pub(super) fn gap_sentence(
+    plans: &[PlanChanges<'_>],
+    told: &PlanSet,
+    places: &Places,
+    context: ChangeContext<'_>,
+) -> Line {
+    let unread = plans_where(plans, |plan| plan.first_unread.is_some());
+    if !places.besides(&unread, told).is_empty() {
+        let start = vec![Span::text(" A part was not rendered")];
+        return [start, places.in_sentence(&unread), vec![Span::text(".")]].concat();
+    }
+    let sentence =
+        context.gap_summary.or((!unread.is_empty()).then_some("A part was not rendered."));
+    Vec::from_iter(sentence.map(|sentence| Span::text(format!(" {sentence}"))))
+}
+
+/// `Changes tag 1.4 -> 1.5 in prod. Not rendered: effect unknown.`, where only diffs follow.
+pub(super) fn unrendered_edits(
+    plans: &[PlanChanges<'_>],
+    edits: &[Edit],
+    places: &Places,
+    context: ChangeContext<'_>,
+) -> Option<Line> {
+    let unread = plans_where(plans, |plan| plan.first_unread.is_some());
+    if (unread.is_empty() && context.gap_summary.is_none()) || edits.iter().all(Edit::is_rendered) {
+        return None;
+    }
+    let sentence = |what: Line| {
+        let end = vec![Span::text(". Not rendered: effect unknown.")];
+        [vec![Span::text("Changes ")], what, places.in_sentence(&unread), end].concat()
+    };
+    let mut candidates = Vec::from_iter(replaced_value(edits));
+    if let [only] = edits {
+        candidates
+            .extend([only.path.as_str(), split(&only.path).1].map(|name| vec![Span::name(name)]));
+    }
+    let fitting = candidates.into_iter().map(sentence).find(|line| width(line) <= MAX_COLUMNS);
+    let count = labels::count(super::file_diffs::count_files(edits) as u64, "source file");
+    Some(fitting.unwrap_or_else(|| sentence(vec![Span::text(count)])))
+}
+
+/// Never claims that nothing changes if a part was not read.
+pub(super) fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Line {
+    let subject = Span::explanation(context.subject);
+    if let Some(name) = plans.iter().find_map(|plan| plan.first_unread.clone()) {
+        return vec![
+            Span::text("The effect is unknown: "),
+            name,
+            Span::text(" could not be rendered."),
+        ];
+    }
+    if let Some(summary) = context.gap_summary {
+        if !plans.is_empty() {
+            return vec![Span::text(format!("No rendered object shows an effect. {summary}"))];
+        }
+        return vec![Span::text("No review of "), subject, Span::text(format!(". {summary}"))];
+    }
+    let has_noise =
+        plans.iter().flat_map(|plan| &plan.objects).any(|object| !object.omitted.is_empty());
+    let has_varying_values =
+        plans.iter().flat_map(|plan| &plan.objects).any(|object| object.has_varying_values);
+    if has_varying_values && !has_noise {
+        return vec![Span::text("No value that can be compared changes.")];
+    }
+    match (has_noise, plans.is_empty()) {
+        (true, _) => {
+            vec![Span::text("Only version labels, checksums, defaults or empty fields change.")]
+        }
+        (false, true) => vec![Span::text("No object changes in "), subject, Span::text(".")],
+        (false, false) => vec![Span::text("No rendered object shows what the edits do.")],
+    }
+}
