@@ -195,3 +195,26 @@ fn a_manifest_in_utf_16_is_named_for_its_encoding() {
     let team = without_project(&[("app/a.yaml", &config_map("a"))]);
     team.says("iconv -t UTF-16 app/a.yaml >app/b.yaml; cs -q diff", 0, "save it as UTF-8");
 }
+
+#[test]
+fn an_ingress_that_only_gets_its_current_form_loses_nothing() {
+    let ingress = |version: &str, path: &str| {
+        format!(
+            "apiVersion: {version}\nkind: Ingress\nmetadata: {{name: web, namespace: shop}}\n\
+             spec: {{rules: [{{host: shop.example, http: {{paths: [{{path: /, {path}}}]}}}}]}}\n"
+        )
+    };
+    let old = "backend: {serviceName: web, servicePort: 80}";
+    let new =
+        "pathType: ImplementationSpecific, backend: {service: {name: web, port: {number: 80}}}";
+    for version in ["extensions/v1beta1", "networking.k8s.io/v1beta1"] {
+        for (service, is_alarm) in [("name: web,", false), ("name: other,", true)] {
+            let team = without_project(&[("app/web.yaml", &ingress(version, old))]);
+            let path = new.replace("name: web,", service);
+            team.write("app/web.yaml", &ingress("networking.k8s.io/v1", &path));
+            let text = review(&team, "true");
+            let has_alarm = text.contains("DATA-LOSS") || text.contains("now publishes");
+            assert_eq!(has_alarm, is_alarm, "{text}");
+        }
+    }
+}

@@ -5,6 +5,7 @@ pub mod field_diff;
 mod by_data;
 mod immutable;
 pub mod rule_context;
+mod old_ingress;
 mod net_effect;
 pub(crate) mod rules;
 pub(crate) mod aliases;

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::successors::effective_annotations;
 use crate::objects::assessment::ChangeView;
+use crate::objects::class::old_ingress::in_current_form;
 use crate::objects::class::rule_context::RuleContext;
 use crate::objects::facts::{Side, edge_types};
 use crate::objects::object_fields::{annotation, list, members, number, strings, text};
@@ -177,7 +178,7 @@ impl Routes {
     ) -> Option<RoutingTable> {
         let (object, namespace) = (change.on(side), change.id.namespace.as_str());
         if change.id.kind == "Ingress" {
-            Some(self.ingress_table(object, namespace, side))
+            Some(self.ingress_table(&in_current_form(object), namespace, side))
         } else {
             gateway_route_table(object, namespace)
         }

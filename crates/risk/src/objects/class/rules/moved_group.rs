@@ -7,6 +7,7 @@ use countersign_core::document::ids::ResourceId;
 use crate::objects::assessment::{ChangeView, UNKNOWN_DELETION_RULE};
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::old_ingress::in_current_form;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::text;
 use crate::rules::references::type_name;
@@ -24,7 +25,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     let old = context.case;
     let moves = format!("moves to the API group {}", successor.id.group);
     if old.id.namespace != successor.id.namespace
-        || old.before.get("spec") != successor.after.get("spec")
+        || in_current_form(old.before).get("spec") != successor.after.get("spec")
         || old.before.pointer("/metadata/annotations")
             != successor.after.pointer("/metadata/annotations")
     {
