@@ -229,7 +229,7 @@ fn is_same_target(one: &Target, other: &Target) -> bool {
 }
 
 /// The path of a target that Flux or Argo CD starts from.
-fn entry_point(target: &Target) -> Option<&TargetPath> {
+pub(super) fn entry_point(target: &Target) -> Option<&TargetPath> {
     let directory = target.as_directory()?;
     directory.render?.is_controller().then_some(&directory.path)
 }

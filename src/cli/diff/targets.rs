@@ -15,6 +15,7 @@ use countersign_project::config::{Config, Exclude, Target};
 use countersign_project::environment_names::{environment_in, or_default};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_render::discovery::builds::is_sample;
 use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 use countersign_setup::init::default_not_deployed;
@@ -281,6 +282,10 @@ impl Side {
             });
         }
         retain_targets(&mut config, |target| !is_commented_out(target, &files));
+        // Beside real targets, the Applications in `tests/` are the expected output of a chart.
+        if config.all_targets().any(|(.., target)| !is_sample_entry_point(target)) {
+            retain_targets(&mut config, |target| !is_sample_entry_point(target));
+        }
         Ok(Self { files, discovery, config })
     }
 }
@@ -303,6 +308,10 @@ fn module_tables(discovery: &Discovery, default: &Label) -> String {
         taken.push(name);
     }
     tables
+}
+
+fn is_sample_entry_point(target: &Target) -> bool {
+    removed_targets::entry_point(target).is_some_and(|path| is_sample(path.as_str()))
 }
 
 /// Whether a kustomization above an overlay has it only as a comment, which is how people turn one off.

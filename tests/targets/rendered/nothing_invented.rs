@@ -541,3 +541,15 @@ fn a_variable_as_a_destination_gives_a_readable_name() {
     let text = review(&team, "sed -i s/one/two/ app/a.yaml");
     assert!(text.contains("root-server"), "{text}");
 }
+
+#[test]
+fn the_expected_output_of_a_test_is_no_cluster() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("a")),
+        ("tests/chart.expected.yaml", &application("path: other").replace(": app,", ": sample,")),
+        ("other/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed -i s/sample/changed/ tests/chart.expected.yaml");
+    assert!(text.contains("name: changed") && !text.contains("Plan:"), "{text}");
+}
