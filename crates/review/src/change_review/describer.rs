@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{
-    Certainty, Change, Class, Flag, Renderer, TargetIdentity,
-};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, TargetIdentity};
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP};
 use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE, is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
@@ -377,14 +375,14 @@ impl<'d> Describer<'d> {
 /// Whether Helm or Argo CD runs the old object as a hook, and so never prunes it. A Flux Kustomization
 /// knows no hooks. Source: `getSyncTasks` in gitops-engine.
 fn runs_as_hook(target: &TargetIdentity, change: &Change) -> bool {
-    let TargetIdentity::Directory { render: Some(renderer), .. } = target else { return false };
     let is_of_helm = !annotation(&change.before, "helm.sh/hook").is_empty();
     let is_of_argo_cd =
         !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
-    if *renderer == Renderer::Argocd {
+    if target.is_entry_point() && !target.is_flux() {
         return is_of_helm || is_of_argo_cd;
     }
-    is_of_helm && (*renderer == Renderer::Helm || releases::release_label(change).is_some())
+    let is_rendered = target.is_text() && target.unrendered_folder().is_none();
+    is_of_helm && is_rendered && releases::release_label(change).is_some()
 }
 
 /// Whether each changed field has a `${VARIABLE}` in place of a part of its old value.
