@@ -116,6 +116,24 @@ fn the_report_names_the_environment_that_holds_a_change_back() {
 }
 
 #[test]
+fn an_open_pull_request_explains_only_a_push_of_its_own_edit() {
+    for (pushed, cause) in [("2Gi", "plans/memory-change has this"), ("3Gi", "nothing signs its")] {
+        let mut history = History::new();
+        let edit = history.replace(PROD, "1Gi", "2Gi");
+        history.propose("memory", &["prod"], &[edit]);
+        let records = history.take_records();
+        history.beside.refs.push(records);
+        history.replace(PROD, "2Gi", pushed);
+        history.commit();
+        assert_ends(
+            &TestRepository::of(&history.commits).with(&history.beside).run(&[]),
+            11,
+            cause,
+        );
+    }
+}
+
+#[test]
 fn the_report_says_why_a_path_is_not_signed() {
     let mut history = History::new();
     let edit = history.scale(PROD);

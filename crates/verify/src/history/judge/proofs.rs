@@ -11,6 +11,8 @@ use crate::document::{Circumstances, Document};
 use crate::git::{Commit, Difference, GitError};
 use crate::history::documents::{Brought, OpenRef};
 use crate::history::fetched::{RecordSet, Recorded};
+use crate::history::find;
+use crate::path_change::are_diffs_of;
 use crate::proof::{self, Cause, Question, Signed, Unsigned};
 use crate::rules::Need;
 
@@ -220,11 +222,7 @@ impl<'w> Judge<'w> {
     /// The verdict on a commit with its own documents. For an edit of a rebased pull request, later commits
     /// and the refs say more than that it has none.
     pub(super) fn explain(&mut self, run: &Run<'_>) -> Result<Verdict, GitError> {
-        let mut in_refs = Vec::new();
-        for open in self.open_refs()? {
-            in_refs
-                .extend(open.documents.iter().filter(|document| run.concerns(document)).cloned());
-        }
+        let in_refs = self.related_in_refs(run)?;
         if let Err(unsigned) = self.prove(&run.differences, run.last.time, Some(&in_refs))? {
             self.note_causes(unsigned);
         }
@@ -237,5 +235,24 @@ impl<'w> Judge<'w> {
             }
         }
         Ok(verdict)
+    }
+
+    /// The documents of open pull requests that can tell why a commit fails. One that lacks approvals and
+    /// has other edits of the same files has nothing to do with the commit.
+    fn related_in_refs(&mut self, run: &Run<'_>) -> Result<Vec<Document>, GitError> {
+        let mut documents = Vec::new();
+        for open in self.open_refs()? {
+            documents
+                .extend(open.documents.iter().filter(|document| run.concerns(document)).cloned());
+        }
+        let at = *run.commits.start();
+        let diffs = Vec::from_iter(documents.iter().map(|document| document.edits.clone()));
+        let end = find::end_of_diffs(self, at, &diffs).unwrap_or(at);
+        let paths = diffs.iter().flatten().map(|diff| &diff.path).collect();
+        let changes = find::Branch::changes(self, at..=end, &paths);
+        documents.retain(|document| {
+            are_diffs_of(&document.edits, &changes) || self.may_sign(document, run.last.time)
+        });
+        Ok(documents)
     }
 }
