@@ -186,7 +186,7 @@ fn summary(Audit { tip, rows, not_checked, has_unread_ledger }: &Audit) -> Strin
         text.push_str("Hint: an uncovered change stays on record; once it is explained, begin later audits with `--since COMMIT`\n");
     }
     if !overdue.is_empty() {
-        text.push_str("Hint: the usual quorum reviews an emergency with `countersign approve plans/NAME`, and merges that\n");
+        text.push_str("Hint: `countersign status` says who can review each emergency, and with which command\n");
     }
     text
 }

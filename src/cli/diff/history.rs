@@ -151,7 +151,7 @@ fn text(history: &History, masker: &Masker) -> String {
     }
     let riskiest = history.riskiest(RISKIEST);
     let Some(first) = riskiest.first() else { return text };
-    text.push_str("\nThe riskiest:\n");
+    text.push_str("\nSorted by risk:\n");
     for commit in &riskiest {
         let (id, step) = (commit.short_id(), &commit.step);
         text.push_str(&format!("{id}  {}  {}\n", step.day, clean(&step.subject)));
@@ -173,7 +173,7 @@ fn markdown(history: &History, masker: &Masker) -> String {
         let (count, percent) = (outcome.count(history), outcome.percent(history));
         text.push_str(&format!("| {count} | {percent} % | {} |\n", outcome.text));
     }
-    text.push_str("\nThe riskiest:\n\n");
+    text.push_str("\nSorted by risk:\n\n");
     for commit in history.riskiest(RISKIEST) {
         let (id, subject) = (commit.short_id(), quote(&commit.step.subject, masker));
         let sentence = quote(sentence(commit), masker);

@@ -70,7 +70,7 @@ impl PullRequestCheck {
             }
             PlanObjection::Refused(refusal) if refusal.is_freeze() && plan.made_from().is_some() => {
                 refusal.to_error(&shown).without_hints().hint(
-                    "try again after the freeze. If it cannot wait, commit a plan of it (`countersign plan --base BRANCH`), and approve that with `--emergency`",
+                    "try again after the freeze. If it cannot wait, merge an approved change of `freezes` in countersign.toml; or, if trust.json has a role for emergencies, commit a plan of it (`countersign plan --base BRANCH`), and approve that with `--emergency`",
                 )
             }
             PlanObjection::Refused(refusal) if let Some(request) = &self.request_with_ref => {
@@ -109,7 +109,9 @@ impl PullRequestCheck {
                     .because_all(broken.causes());
                 broken.hints().iter().cloned().fold(error, WorkflowError::hint)
             }
-            Objection::Rejected(rejections) => explain_rejections(rejections),
+            Objection::Rejected(rejections) => {
+                explain_rejections(rejections, &self.approve_command())
+            }
             Objection::RulesAndTargets => {
                 let message = "the pull request changes both the configuration and a target";
                 let rules = self.found.changes.rules.iter();
@@ -133,6 +135,12 @@ impl PullRequestCheck {
         }
     }
 
+    /// With a placeholder, unless the job knows its pull request.
+    fn approve_command(&self) -> String {
+        let request = self.request_with_ref.as_deref().unwrap_or("NUMBER");
+        format!("`countersign approve --pr {}`", shell_quote(request))
+    }
+
     fn explain_unverifiable(&self, rejections: &BTreeSet<String>) -> WorkflowError {
         // The pattern includes the second file of an SSH signature.
         let patterns = rejections
@@ -144,7 +152,7 @@ impl PullRequestCheck {
                 "if the pull request revokes the key of that rejection, run `git rm {}` on its branch, commit and push; the approvals stay",
                 Vec::from_iter(patterns).join(" ")
             ))
-            .hint("otherwise its signer withdraws it: `countersign approve --pr BRANCH`")
+            .hint(format!("otherwise its signer withdraws it: {}", self.approve_command()))
     }
 
     /// Each reason to refuse a plan, with that plan.
@@ -218,15 +226,15 @@ impl PullRequestCheck {
 }
 
 /// The refusal of a pull request that people have rejected as a whole.
-pub(crate) fn explain_rejections(rejections: &[Approval]) -> WorkflowError {
+pub(crate) fn explain_rejections(rejections: &[Approval], approve_command: &str) -> WorkflowError {
     let people: BTreeSet<&str> = rejections.iter().map(|one| one.principal.as_str()).collect();
     let message = format!("{} rejected the pull request", Vec::from_iter(people).join(" and "));
     let reasons = rejections
         .iter()
         .map(|one| format!("{}: {}", one.principal, Untrusted::value(&one.reason)));
-    WorkflowError::new(Code::ApprovalInvalid, message).because_all(reasons).hint(
-        "close it, or the same person withdraws the rejection: `countersign approve --pr BRANCH`",
-    )
+    WorkflowError::new(Code::ApprovalInvalid, message)
+        .because_all(reasons)
+        .hint(format!("close it, or the same person withdraws the rejection: {approve_command}"))
 }
 
 /// Nobody has a checkout with the plans of a ref, so the next step is about the pull request.

@@ -160,7 +160,7 @@ impl RunnerCheckout {
     ) -> Result<Attestations, WorkflowError> {
         let rejections = Vec::from_iter(beside.rejections(&self.tree, trusted)?.into_values());
         if !rejections.is_empty() {
-            return Err(explain_rejections(&rejections));
+            return Err(explain_rejections(&rejections, "`countersign approve --pr NUMBER`"));
         }
         let records = RecordSet::new(&self.tree, &self.head, beside)?;
         Ok(records.plan_files(name, trusted)?.attestations)

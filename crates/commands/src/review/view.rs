@@ -104,7 +104,7 @@ fn basis(examined: &OfflineChecks) -> Vec<String> {
         Basis::Standing(used) => format!("Auto-approval rule {} covers this change.", used.name),
         Basis::Unsigned(_) => "Not signed: this change is below `sign-from`.".to_owned(),
         Basis::Emergency(emergency) => format!(
-            "EMERGENCY: {} approved alone. The usual quorum must sign by {}.",
+            "EMERGENCY: {} approved alone. The usual quorum must review it by {}.",
             emergency.signer, emergency.review_by
         ),
     });

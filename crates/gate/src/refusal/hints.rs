@@ -77,7 +77,7 @@ impl Refusal {
             }
             Self::NotStanding(_) | Self::NotUnsigned(_) => "plan the change, and ask for approvals",
             Self::Frozen { .. } => {
-                "try again after the freeze: no approval was used. If it cannot wait: `countersign approve {plan} --emergency --reason …`, or merge an approved change of `freezes` in countersign.toml"
+                "try again after the freeze: no approval was used. If it cannot wait, merge an approved change of `freezes` in countersign.toml; or, if trust.json has a role for emergencies, run `countersign approve {plan} --emergency --reason …`"
             }
             Self::CarriesWaiting { .. } => {
                 "take that change back, and plan the emergency again; if the emergency needs it, delete the directory of the waiting plan"
