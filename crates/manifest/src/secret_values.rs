@@ -18,6 +18,9 @@ use crate::secret_locations::{self, SecretEntry, SecretValueId, has_secret, visi
 use crate::span::{Node, NodeKind};
 use crate::{Limits, emit, object};
 
+/// The annotation of a built Secret whose emptied values are all in Git, encrypted by SOPS.
+pub const ENCRYPTED_IN_GIT: &str = "countersign.invalid/encrypted-in-git";
+
 /// Why the secret values in a file cannot be masked or restored.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum SecretError {

@@ -134,6 +134,28 @@ fn ksops_hides_only_the_values_of_its_secrets() {
 }
 
 #[test]
+fn a_deleted_secret_of_ksops_loses_no_data_and_no_other_can_claim_that() {
+    let claim = "apiVersion: v1\nkind: Secret\nstringData: {user: '${USER}'}\n\
+        metadata: {name: login, namespace: shop, annotations: {countersign.invalid/encrypted-in-git: 'true'}}\n";
+    for (entries, loses_data) in
+        [("[a.yaml]\ngenerators: [ksops.yaml]", false), ("[a.yaml, claim.yaml]", true)]
+    {
+        let team = without_project(&[
+            ("clusters/prod/app.yaml", FLUX),
+            ("app/kustomization.yaml", &format!("resources: {entries}\n")),
+            ("app/a.yaml", &config_map("a")),
+            ("app/claim.yaml", claim),
+            ("app/ksops.yaml", KSOPS),
+            ("app/login.enc.yaml", &encrypted("login", "shop", &["user"])),
+        ]);
+        team.write("app/kustomization.yaml", "resources: [a.yaml]\n");
+        let text = team.ok(&with_programs("cs -q diff"));
+        assert!(text.contains("Secret shop/login"), "{text}");
+        assert_eq!(text.contains("DATA-LOSS"), loses_data, "{text}");
+    }
+}
+
+#[test]
 fn a_new_sops_value_changes_no_other() {
     let variables = "prune: true, postBuild: {substituteFrom: [{kind: Secret, name: variables}]}";
     let secret = |keys: &[&str]| encrypted("variables", "flux-system", keys);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use countersign_manifest::document::effect::{Change, ComparedSecret};
 use countersign_manifest::document::operation::is_secret_kind;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
+use countersign_manifest::secret_values::ENCRYPTED_IN_GIT;
 use countersign_risk::objects::object_fields::annotation;
 use serde_json::Value;
 
@@ -32,7 +33,7 @@ pub fn label_hidden_values(object: &mut Value) {
     if !has_hidden_values(object) {
         return;
     }
-    super::marks::remove_annotations(object, &[DIGEST, KEY_DIGESTS]);
+    super::marks::remove_annotations(object, &[DIGEST, KEY_DIGESTS, ENCRYPTED_IN_GIT]);
     for field in SECRET_DATA_FIELDS {
         let values = object.get_mut(field).and_then(Value::as_object_mut).into_iter().flatten();
         for (_, value) in values.filter(|(_, value)| value.as_str() == Some("")) {

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::engine::Engine;
 use super::failure::Built;
+use super::kustomize::ksops;
 use super::marking::rename_false_marks;
 use super::output::{Object, Output, Scopes};
 use super::value::{Fields, digest, normalize, start, unknown};
@@ -142,6 +143,11 @@ pub(super) fn hide_secret_values(value: &mut Value) -> Option<HiddenSecret> {
         return None;
     }
     let hidden = HiddenSecret::of(value);
+    // Only a build may say this, and not the manifest.
+    value.slot("metadata/annotations").delete(secret_values::ENCRYPTED_IN_GIT);
+    if ksops::has_only_encrypted_values(value) {
+        value.slot("metadata/annotations").put(secret_values::ENCRYPTED_IN_GIT, "true");
+    }
     secret_values::redact(value);
     for text in strings_mut(value) {
         if secret_values::is_placeholder(&Value::from(text.as_str())) {

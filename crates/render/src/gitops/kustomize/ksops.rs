@@ -2,17 +2,23 @@
 //! so Kustomize's own generator can make the same Secrets, with a placeholder for each value.
 //! Source: viaduct-ai/kustomize-sops, `ksops.go`; Kustomize, `UpdateResourceOptions`.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use countersign_manifest::kustomization::split;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::references::Rewriter;
 use crate::gitops::output::{Object, is_cluster_secret, parse_documents};
-use crate::gitops::value::{CIPHERTEXT, Fields, digest, parse, plain, start, unknown};
+use crate::gitops::value::{CIPHERTEXT, Fields, UNKNOWN, digest, parse, plain, start};
+use crate::hidden_secrets::stored_data;
 
 /// The annotations by which the output of a plugin asks for what a built-in generator has options for.
 const NEEDS_HASH: &str = "kustomize.config.k8s.io/needs-hash";
 const BEHAVIOR: &str = "kustomize.config.k8s.io/behavior";
+
+/// Tells the placeholder of an encrypted value from other unknown values.
+const PLACEHOLDER: &str = "sops-";
 
 /// The annotations that name the program of a plugin.
 const FUNCTION: [&str; 2] = ["config.kubernetes.io/function", "config.k8s.io/function"];
@@ -97,6 +103,18 @@ impl Rewriter<'_> {
     }
 }
 
+/// Whether a built Secret has values, and each stands for one that ksops decrypts.
+pub(in crate::gitops) fn has_only_encrypted_values(secret: &Value) -> bool {
+    let prefix = format!("{UNKNOWN}{PLACEHOLDER}");
+    let data = stored_data(secret);
+    !data.is_empty()
+        && data.values().all(|encoded| {
+            STANDARD
+                .decode(encoded.text(""))
+                .is_ok_and(|value| value.starts_with(prefix.as_bytes()))
+        })
+}
+
 /// A configuration of this kind can still name any other program.
 fn runs_ksops(plugin: &Value) -> bool {
     let names_ksops = |function: &str| {
@@ -121,7 +139,7 @@ fn is_readable_secret(object: &Value) -> bool {
 fn builtin_generator(secret: &Value) -> Value {
     let mut literals = Vec::new();
     for (key, ciphertext) in [secret.members("data"), secret.members("stringData")].concat() {
-        literals.push(format!("{key}={}", unknown(&start(&digest(ciphertext), 32))));
+        literals.push(format!("{key}={UNKNOWN}{PLACEHOLDER}{}", start(&digest(ciphertext), 32)));
     }
     let mut annotations = secret.at("metadata/annotations").clone();
     let needs_hash = plain(&annotations.delete(NEEDS_HASH)) == "true";

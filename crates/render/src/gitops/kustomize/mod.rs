@@ -6,7 +6,7 @@
 //! fails the build, and cannot go unrecorded.
 
 pub(super) mod charts;
-mod ksops;
+pub(super) mod ksops;
 mod names;
 mod origins;
 mod references;
