@@ -1,24 +1,63 @@
 //! On generated repositories, a review shows every edit, invents nothing, names nothing unrelated, and has
-//! all environments in its first line. Git and Kustomize say what is right.
+//! all environments in its first line. Git, Kustomize and Helm say what is right.
 
+use countersign_manifest::{Limits, read};
 use proptest::sample::subsequence;
 use proptest::test_runner::{Config, TestRng, TestRunner};
 
 use super::diff::{FLUX, with_programs, without_project};
+use super::nothing_invented::CHART;
 use crate::team::requests::signed_sources::deployment;
 use crate::team::requests::team::Team;
 
 const ENVIRONMENTS: [&str; 2] = ["prod", "staging"];
 const APPLICATIONS: [&str; 4] = ["cart", "mail", "search", "tax"];
+/// The applications that are releases, and the tag in their charts. The second chart ignores its value.
+const CHARTS: [(&str, &str); 2] = [("search", "{{ .Values.tag }}"), ("tax", "1.0")];
+
+fn is_release(name: &str) -> bool {
+    CHARTS.iter().any(|(chart, _)| *chart == name)
+}
+
+fn manifest(name: &str, tag: &str) -> String {
+    if !is_release(name) {
+        return deployment(name).replace(":1.0", &format!(":{tag}"));
+    }
+    format!(
+        "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {{name: {name}}}\nspec:\n  interval: 1h\n  \
+         chart: {{spec: {{chart: charts/{name}, sourceRef: {{kind: GitRepository, name: flux-system, namespace: flux-system}}}}}}\n  \
+         values: {{tag: '{tag}'}}\n"
+    )
+}
+
+/// What the renderers make of one environment.
+fn build(team: &Team, environment: &str) -> String {
+    let mut built = team.ok(&with_programs(&format!("kubectl kustomize apps/{environment}")));
+    for document in read::documents(&built.clone(), &Limits::default()).unwrap() {
+        let object = &document.value;
+        if object["kind"] == "HelmRelease" {
+            let chart = object["spec"]["chart"]["spec"]["chart"].as_str().unwrap();
+            let values = &object["spec"]["values"];
+            built +=
+                &team.ok(&with_programs(&format!("echo '{values}' | helm template {chart} -f -")));
+        }
+    }
+    built
+}
 
 /// Each environment has an overlay for every application, and lists only some of them.
 fn write_repository(team: &Team, listed: &[Vec<&str>; 2]) {
+    for (name, tag) in CHARTS {
+        team.write(&format!("charts/{name}/Chart.yaml"), &CHART.replace("web", name));
+        let template = deployment(name).replace(":1.0", &format!(":{tag}"));
+        team.write(&format!("charts/{name}/templates/all.yaml"), &template);
+    }
     for (environment, listed) in ENVIRONMENTS.iter().zip(listed) {
         let folder = format!("apps/{environment}");
         team.write(&format!("clusters/{environment}/app.yaml"), &FLUX.replace("./app", &folder));
         team.write(&format!("{folder}/kustomization.yaml"), &format!("resources: {listed:?}\n"));
         for name in APPLICATIONS {
-            team.write(&format!("{folder}/{name}/all.yaml"), &deployment(name));
+            team.write(&format!("{folder}/{name}/all.yaml"), &manifest(name, "1.0"));
             team.write(
                 &format!("{folder}/{name}/kustomization.yaml"),
                 "namespace: shop\nresources: [all.yaml]\n",
@@ -40,13 +79,12 @@ fn a_review_agrees_with_git_and_kustomize() {
     let result = TestRunner::new_with_rng(config, seed).run(&changes, |(listed, edited)| {
         write_repository(&team, &listed);
         for (number, (environment, name)) in edited.iter().enumerate() {
-            let text = deployment(name).replace(":1.0", &format!(":edit{number}"));
+            let text = manifest(name, &format!("edit{number}"));
             team.write(&format!("apps/{environment}/{name}/all.yaml"), &text);
         }
         let review = team.ok(&with_programs("git commit -qam Edit; cs -q diff HEAD"));
         let of_git = team.ok("git show --format=");
-        let built = ENVIRONMENTS
-            .map(|name| team.ok(&with_programs(&format!("kubectl kustomize apps/{name}"))));
+        let built = ENVIRONMENTS.map(|name| build(&team, name));
 
         for number in 0..edited.len() {
             assert!(review.contains(&format!("edit{number}")), "{review}");
@@ -59,7 +97,7 @@ fn a_review_agrees_with_git_and_kustomize() {
         let first = review.lines().next().unwrap();
         assert!(first.len() <= 100, "{review}");
         for (environment, objects) in ENVIRONMENTS.iter().zip(&built) {
-            assert_eq!(first.contains(environment), objects.contains(":edit"), "{review}");
+            assert_eq!(first.contains(environment), objects.contains("edit"), "{review}");
         }
         Ok(())
     });
