@@ -10,7 +10,7 @@ use countersign_manifest::document::effect::{Change, Class, Step};
 use countersign_manifest::document::json::walk_with_pointers;
 use countersign_manifest::image::Image;
 use countersign_plan::built::secrets::kept_keys;
-use countersign_risk::objects::class::generated_stem;
+use countersign_risk::objects::class::{generated_stem, is_in_newer_group};
 use serde_json::Value;
 
 use super::describer::Describer;
@@ -69,16 +69,21 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
     let mut candidates = Vec::new();
     for (old_position, old, old_values) in &deleted {
         for (new_position, new, new_values) in &created {
-            if (&old.change.id.group, &old.id.kind) != (&new.change.id.group, &new.id.kind) {
+            let has_moved = is_in_newer_group(&old.change.id, &new.change.id);
+            if old.id.kind != new.id.kind
+                || (old.change.id.group != new.change.id.group && !has_moved)
+            {
                 continue;
             }
             let renaming = Renaming { old: &old.id, new: &new.id };
-            let similarity = renaming.similarity(old_values, new_values);
+            let similarity =
+                if has_moved { 100 } else { renaming.similarity(old_values, new_values) };
             let is_unrelated = similarity < 100
                 && (renaming.has_unrelated_names()
                     || renaming.has_other_subject(old_values, new_values));
             if similarity >= MIN_SIMILARITY && !is_unrelated {
-                let rank = (similarity, renaming.common_words());
+                let rank =
+                    (similarity, old.id.namespace == new.id.namespace, renaming.common_words());
                 candidates.push((std::cmp::Reverse(rank), *old_position, *new_position));
             }
         }
@@ -239,6 +244,9 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
         description.verb = Verb::Update;
         description.effects.clear();
         old.id = IdParts { name: format!("{stem}-*"), ..IdParts::clone(&old.id) }.into();
+    } else if is_in_newer_group(&old.change.id, &new.change.id) {
+        description.mark = Mark::Replace;
+        description.verb = Verb::Replace;
     } else {
         description.mark = Mark::Replace;
         description.verb = Verb::Rename;

@@ -3,6 +3,7 @@
 
 pub mod field_diff;
 mod by_data;
+mod edited_ingress;
 mod immutable;
 pub mod rule_context;
 mod old_ingress;
@@ -32,6 +33,7 @@ pub(super) use net_effect::successors::{is_made_redundant, may_be_redundant};
 pub(super) use rules::argo_project::matches_repository;
 pub use rules::culprits::dangerous_parts;
 pub(super) use rules::host_access::has_host_access;
+pub use rules::moved_group::is_in_newer_group;
 pub(super) use rules::rbac_diff::allows_takeover;
 
 static NULL: Value = Value::Null;
@@ -105,7 +107,8 @@ fn is_repeated_hook(change: &ChangeView<'_>) -> bool {
 
 /// Applies both the rule files and the coded rules to a change.
 fn apply_rules<'a>(context: &RuleContext<'a>, index: &'a FactIndex<'a>, out: &mut Findings) {
-    let is_balanced = net_effect::classify_if_balanced(context, out);
+    let is_balanced = net_effect::classify_if_balanced(context, out)
+        || edited_ingress::classify_if_routine(context, index, out);
     if is_balanced {
         rules::custom::apply_own_files(context, out);
         rules::metadata::evaluate(context, out);

@@ -318,6 +318,11 @@ impl Findings {
         self.reasons.keys().any(|(own, ..)| own == rule)
     }
 
+    /// Whether there is a flag, or at least a possible outage.
+    pub(crate) fn raises_alarm(&self) -> bool {
+        !self.flags.is_empty() || self.worst().is_some_and(|(class, _)| class >= Class::Outage)
+    }
+
     /// Records that an alarm was dropped without proof that the change is harmless, so people must sign.
     pub(crate) fn leave_to_people(&mut self) {
         self.add(Class::None, Certainty::Possible, UNCONFIRMED_RULE, "");

@@ -331,13 +331,8 @@ fn has_possible_creator(
     if APPLICATIONS.contains(&(name.group.as_str(), name.kind.as_str())) {
         return false;
     }
-    graph.request(|lists| {
-        required_lists::contents(lists, &name.namespace);
-        required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
-        for kind in APPLICATIONS {
-            required_lists::add_kind(lists, kind, "");
-        }
-    });
+    graph.request(|lists| required_lists::contents(lists, &name.namespace));
+    request_applications(graph);
     let is_by_operator = graph.in_namespace(&name.namespace).any(|node| {
         // A chart names the hook that makes a certificate or a password after that Secret.
         if (node.id.kind.as_str(), name.kind.as_str()) == ("Job", "Secret") {
@@ -374,6 +369,16 @@ fn is_named_after(name: &ResourceId, creator: &ResourceId) -> bool {
     name.name == creator.name || (name.kind != "ConfigMap" && name.name.contains(&creator.name))
 }
 
+/// Asks for all applications, and for the records of their gaps.
+fn request_applications(graph: &Graph<'_>) {
+    graph.request(|lists| {
+        required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
+        for kind in APPLICATIONS {
+            required_lists::add_kind(lists, kind, "");
+        }
+    });
+}
+
 fn gaps_of<'a>(graph: &Graph<'a>, application: &ResourceId) -> impl Iterator<Item = BuildGap<'a>> {
     let records = graph.nodes.iter().filter(|node| is_unknown_effect(node.id));
     let gaps = records.filter_map(|record| record.after).map(BuildGap::of_side);
@@ -382,12 +387,7 @@ fn gaps_of<'a>(graph: &Graph<'a>, application: &ResourceId) -> impl Iterator<Ite
 
 /// Whether the folder has all objects that the applications of Flux or Argo CD deploy to a namespace.
 pub(super) fn has_rendered_applications(graph: &Graph<'_>, namespace: &str) -> bool {
-    graph.request(|lists| {
-        required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
-        for kind in APPLICATIONS {
-            required_lists::add_kind(lists, kind, "");
-        }
-    });
+    request_applications(graph);
     let mut applications =
         APPLICATIONS.into_iter().flat_map(|(group, kind)| graph.of_kind(group, kind));
     let may_hide_objects = |application: &Node<'_>| {

@@ -1,6 +1,7 @@
 //! What the changes of a plan do together. A right, a route or an open port that only moves to
 //! another object is neither lost nor new. Each index is built when a rule first needs it.
 
+mod edited_ingresses;
 pub(super) mod generations;
 pub(super) mod grants;
 pub(super) mod network_policies;
@@ -34,6 +35,7 @@ pub(crate) struct NetEffect<'a> {
     facts: &'a Facts,
     successors: OnceLock<Successors>,
     generations: OnceLock<BTreeMap<ResourceId, ResourceId>>,
+    edited_ingresses: OnceLock<BTreeMap<ResourceId, ResourceId>>,
     updated_accounts: OnceLock<BTreeMap<String, ResourceId>>,
     grants: OnceLock<Grants>,
     routes: OnceLock<Routes>,
@@ -48,6 +50,7 @@ impl<'a> NetEffect<'a> {
             facts,
             successors: OnceLock::new(),
             generations: OnceLock::new(),
+            edited_ingresses: OnceLock::new(),
             updated_accounts: OnceLock::new(),
             grants: OnceLock::new(),
             routes: OnceLock::new(),
@@ -64,6 +67,11 @@ impl<'a> NetEffect<'a> {
     /// The other name of a ConfigMap or Secret that is generated anew.
     pub(super) fn other_generation(&self, id: &ResourceId) -> Option<&ResourceId> {
         self.generations.get_or_init(|| generations::pair(self.cases)).get(id)
+    }
+
+    /// The deleted or new Ingress that forms one edit with this one.
+    pub(super) fn other_half_of_ingress(&self, id: &ResourceId) -> Option<&ResourceId> {
+        self.edited_ingresses.get_or_init(|| edited_ingresses::pair(self.cases)).get(id)
     }
 
     /// A workload that runs as this subject of a binding, and gets a new image.

@@ -242,17 +242,20 @@ fn non_empty<'t>(text: &'t str, default: &'t str) -> &'t str {
     if text.is_empty() { default } else { text }
 }
 
+/// Controllers of clouds give each Ingress an address of its own.
+pub(super) fn has_own_address(route: &Value) -> bool {
+    ["alb", "gce"].iter().any(|cloud| ingress_class(route).starts_with(cloud))
+        && annotation(route, "alb.ingress.kubernetes.io/group.name").is_empty()
+}
+
 /// Routes can stand in for each other if they agree in all that the tables leave out: annotations,
-/// certificates and filters. Controllers of clouds give each Ingress an address of its own.
+/// certificates, filters and the address.
 fn family(change: &ChangeView<'_>, side: Side) -> String {
     let (id, object) = (&change.id, change.on(side));
-    let class = ingress_class(object);
-    let has_own_address = ["alb", "gce"].iter().any(|cloud| class.starts_with(cloud))
-        && annotation(object, "alb.ingress.kubernetes.io/group.name").is_empty();
     let filters = list(object, "/spec/rules").iter().flat_map(|rule| list(rule, "/filters"));
     let filters: BTreeSet<String> = filters.map(Value::to_string).collect();
     let settings = (effective_annotations(object), object.pointer("/spec/tls"), filters);
-    let place = (&id.kind, &id.namespace, has_own_address.then_some(&id.name));
+    let place = (&id.kind, &id.namespace, has_own_address(object).then_some(&id.name));
     serde_json::to_string(&(place, settings)).unwrap_or_default()
 }
 

@@ -20,7 +20,7 @@ pub(super) mod culprits;
 pub(super) mod custom;
 pub(crate) mod crd;
 pub(super) mod metadata;
-mod moved_group;
+pub(super) mod moved_group;
 mod namespace;
 mod neighbors;
 mod pod;

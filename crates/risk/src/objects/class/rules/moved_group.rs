@@ -5,9 +5,8 @@
 use countersign_core::document::ids::ResourceId;
 
 use crate::objects::assessment::{ChangeView, UNKNOWN_DELETION_RULE};
-use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
+use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
-use crate::objects::class::old_ingress::in_current_form;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::text;
 use crate::rules::references::type_name;
@@ -23,21 +22,25 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     let Some(successor) = find_successor(context) else { return };
     let Some((class_of_deletion, _)) = out.worst() else { return };
     let old = context.case;
-    let moves = format!("moves to the API group {}", successor.id.group);
     if old.id.namespace != successor.id.namespace
-        || in_current_form(old.before).get("spec") != successor.after.get("spec")
+        || old.before.get("spec") != successor.after.get("spec")
         || old.before.pointer("/metadata/annotations")
             != successor.after.pointer("/metadata/annotations")
     {
-        // No rule knows all that such an edit can take away, so the deletion keeps its class.
-        let says = format!("{moves}, with another namespace or other settings");
-        out.withdraw(&[ROUTE_DELETED], &[]);
-        return out.add(class_of_deletion, POSSIBLE, RULE, says);
+        // No rule knows all that such an edit can take away. It is no data, because these types store none.
+        let group = &successor.id.group;
+        let says =
+            format!("moves to the API group {group}, with another namespace or other settings");
+        out.withdraw(&[ROUTE_DELETED, UNKNOWN_DELETION_RULE], &[]);
+        return out.add(class_of_deletion.min(OUTAGE), POSSIBLE, RULE, says);
     }
     out.withdraw(&DELETION_RULES, &[]);
-    let says = format!("{moves}, which the cluster has to serve");
-    out.add(class_of_deletion.min(DISRUPTIVE), POSSIBLE, RULE, says);
+    out.add(class_of_deletion.min(DISRUPTIVE), POSSIBLE, RULE, describe_move(&successor.id));
     out.leave_to_people();
+}
+
+pub(in crate::objects::class) fn describe_move(successor: &ResourceId) -> String {
+    format!("moves to the API group {}, which the cluster has to serve", successor.group)
 }
 
 /// The `apiVersion` that replaces the group of an object which stores no data.
@@ -48,6 +51,13 @@ fn newer_version(id: &ResourceId) -> Option<&'static str> {
         ("traefik.containo.us", _) => Some("traefik.io/v1alpha1"),
         _ => None,
     }
+}
+
+/// Whether `new` has the kind, namespace and name of `old`, in the API group that replaces that of `old`.
+pub fn is_in_newer_group(old: &ResourceId, new: &ResourceId) -> bool {
+    let group = newer_version(old).and_then(|version| version.split('/').next());
+    group == Some(&new.group)
+        && (&old.kind, &old.namespace, &old.name) == (&new.kind, &new.namespace, &new.name)
 }
 
 fn find_successor<'a>(context: &RuleContext<'a>) -> Option<&'a ChangeView<'a>> {
