@@ -158,6 +158,7 @@ impl Report<'_> {
             keeps_long_lines: session.review_columns().is_none(),
             gaps: &gaps,
             gap_summary: gap_summary.as_deref(),
+            rendered_paths: &Vec::from_iter(self.diff.paths_in(ReadState::Rendered)),
             broken_files: self.diff.broken_files,
             environments_are_guessed: !self.rules.is_project(),
             detail: self.detail,

@@ -166,6 +166,51 @@ fn a_workload_that_leaves_a_removed_api_group_is_no_outage() {
 }
 
 #[test]
+fn an_error_deep_in_the_bases_has_the_file_and_the_cause_that_kustomize_names() {
+    let level = "a-directory-with-quite-a-long-name";
+    let deep = format!("app/{level}/{level}/{level}");
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/kustomization.yaml", &format!("resources: [a.yaml, other/b.yaml, {level}]\n")),
+        ("app/a.yaml", &config_map("a")),
+        ("app/other/b.yaml", &config_map("b")),
+        (&format!("app/{level}/kustomization.yaml"), &format!("resources: [{level}]\n")),
+        (&format!("app/{level}/{level}/kustomization.yaml"), &format!("resources: [{level}]\n")),
+        (&format!("{deep}/kustomization.yaml"), "resources: [a.yaml, twin/b.yaml]\n"),
+        (&format!("{deep}/a.yaml"), &config_map("c")),
+        (&format!("{deep}/twin/b.yaml"), &config_map("d")),
+    ]);
+    team.write(&format!("{deep}/twin/b.yaml"), &config_map("c"));
+    let of_kustomize = team.ok(&with_programs("kubectl kustomize app 2>&1 || true"));
+    let text = team.ok(&with_programs("cs -q diff || true"));
+    let text = Vec::from_iter(text.split_whitespace().filter(|word| *word != ">")).join(" ");
+    let cause = "from 'twin/b.yaml': may not add resource with an already registered id";
+    assert!(of_kustomize.contains(cause) && text.contains(cause), "{of_kustomize}\n{text}");
+}
+
+#[test]
+fn a_renamed_object_is_paired_within_its_namespace() {
+    let named = |name: &str, namespace: &str| {
+        config_map("a")
+            .replace("name: a", &format!("name: {name}"))
+            .replace("namespace: shop", &format!("namespace: {namespace}"))
+    };
+    for order in [["east", "west"], ["west", "east"]] {
+        let team = without_project(&[
+            ("app/a.yaml", &named("web-settings", "shop")),
+            ("app/b.yaml", &named("web-settings", "shop-qa")),
+        ]);
+        team.write("app/a.yaml", &named(&format!("web-settings-{}", order[0]), "shop"));
+        team.write("app/b.yaml", &named(&format!("web-settings-{}", order[1]), "shop-qa"));
+        let text = review(&team, "true");
+        assert!(
+            text.contains(&format!("shop/web-settings -> web-settings-{}", order[0])),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn a_manifest_that_its_kustomization_leaves_out_is_named() {
     let team = without_project(&[
         ("root/app.yaml", &application("path: app")),
@@ -213,8 +258,37 @@ fn an_ingress_that_only_gets_its_current_form_loses_nothing() {
             let path = new.replace("name: web,", service);
             team.write("app/web.yaml", &ingress("networking.k8s.io/v1", &path));
             let text = review(&team, "true");
-            let has_alarm = text.contains("DATA-LOSS") || text.contains("now publishes");
-            assert_eq!(has_alarm, is_alarm, "{text}");
+            let has_alarm = text.contains("OUTAGE") || text.contains("EXPOSURE");
+            assert!(has_alarm == is_alarm && !text.contains("DATA-LOSS"), "{text}");
+            assert!(!text.contains("  - Ingress") && !text.contains("  + Ingress"), "{text}");
         }
+    }
+}
+
+#[test]
+fn a_renamed_ingress_has_an_alarm_only_if_its_edit_would_have_one() {
+    let ingress = |name: &str, class: &str, annotations: &str| {
+        format!(
+            "apiVersion: networking.k8s.io/v1\nkind: Ingress\n\
+             metadata: {{name: {name}, namespace: shop, annotations: {{{annotations}}}}}\n\
+             spec: {{ingressClassName: {class}, defaultBackend: {{service: {{name: web, port: {{number: 80}}}}}}}}\n"
+        )
+    };
+    let login = "nginx.ingress.kubernetes.io/auth-type: basic";
+    let with_dns = format!("{login}, external-dns.alpha.kubernetes.io/hostname: shop.example");
+    let with_ranges =
+        format!("{login}, nginx.ingress.kubernetes.io/whitelist-source-range: 10.0.0.0/8");
+    for (class, annotations, is_alarm) in [
+        ("nginx", with_dns.as_str(), false),
+        ("nginx", &with_ranges, true),
+        ("nginx", "", true),
+        // Its load balancer is made anew.
+        ("alb", &with_dns, true),
+    ] {
+        let team = without_project(&[("app/web.yaml", &ingress("web", class, login))]);
+        team.write("app/web.yaml", &ingress("shop", class, annotations));
+        let text = review(&team, "true");
+        let has_alarm = text.contains("OUTAGE") || text.contains("EXPOSURE");
+        assert_eq!(has_alarm, is_alarm, "{text}");
     }
 }

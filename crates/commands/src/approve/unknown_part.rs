@@ -2,7 +2,6 @@
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::{BuildGap, GapCause, explain_reason};
-use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_plan::Plan;
 
 use super::verdict::edited_paths;
@@ -21,7 +20,7 @@ pub(super) fn unknown_part(plan: &Plan, environment: &Label, place: &str) -> Str
         let cause = explain_reason(&error.message);
         return format!("a part of {place} cannot be rendered with this change ({part}: {cause})");
     }
-    let records = document.effect.changes.iter().filter(|change| is_unknown_effect(&change.id));
+    let records = document.effect.gap_records();
     let gaps =
         records.map(|change| [&change.before, &change.after].map(|side| BuildGap::of_side(side)));
     let named = gaps.filter(|sides| sides.iter().any(|gap| !gap.application.is_empty()));

@@ -7,7 +7,6 @@ use countersign_change::request::{
     is_plan_record,
 };
 use countersign_manifest::document::build_gap::BuildGap;
-use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::proposal::Intent;
 use countersign_manifest::object;
@@ -299,7 +298,7 @@ impl<'c> TreeComparer<'c> {
         diff.new_entry_points = changes.new_entry_points_notice(config);
 
         for effect in diff.drafts.iter().map(|draft| &draft.plan.document().effect) {
-            let records = effect.changes.iter().filter(|change| is_unknown_effect(&change.id));
+            let records = effect.gap_records();
             let gaps = records.map(|record| BuildGap::of(&record.before, &record.after));
             let gaps = gaps.chain(BuildGap::of_target(&effect.target));
             diff.missing_downloads.extend(gaps.flat_map(owners_of_downloads));

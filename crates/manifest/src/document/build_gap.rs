@@ -3,10 +3,12 @@
 //! The record has its application and its cause in one text, `APPLICATION: REASON; REASON`. The check
 //! compares stored plans with new builds, so that format is fixed.
 
+use std::cmp::Ordering;
+
 use countersign_core::document::ids::ResourceId;
 use serde_json::Value;
 
-use super::effect::TargetIdentity;
+use super::effect::{Change, TargetIdentity};
 use super::json::text;
 use crate::kustomization::{is_within, split};
 use crate::object::{is_kustomization_name, is_manifest_name};
@@ -89,8 +91,14 @@ impl<'r> BuildGap<'r> {
     }
 
     /// How many things keep the part from being built.
-    pub fn reason_count(&self) -> usize {
+    fn reason_count(&self) -> usize {
         self.reason.split_terminator("; ").count()
+    }
+
+    /// Whether more or fewer things keep a part from being built after the change of its record.
+    pub fn trend(record: &Change) -> Ordering {
+        let [before, after] = [&record.before, &record.after].map(|side| BuildGap::of_side(side));
+        after.reason_count().cmp(&before.reason_count())
     }
 
     /// Whether each reason is a missing YAML or JSON file that defines no chart or kustomization.
@@ -133,17 +141,21 @@ impl<'r> BuildGap<'r> {
 
 /// A stored reason as people read it. Git may well have a missing object, in another namespace or target.
 pub fn explain_reason(reason: &str) -> String {
-    // Kustomize tells of each directory on its way, and of the cause last.
-    if let Some((start, way)) = reason.split_once("accumulating resources: ")
+    match reason.strip_suffix(" is not in Git").filter(|object| object.split(' ').count() == 2) {
+        Some(object) => format!("this target has no {object} in the namespace where it is needed"),
+        // One of the two may be in an application that does not build.
+        None => cause_first(reason).replace(" is deployed twice, ", " is defined twice, "),
+    }
+}
+
+/// Kustomize tells of each directory on its way, and of the cause last. This keeps only the last directory.
+pub fn cause_first(message: &str) -> String {
+    if let Some((start, way)) = message.split_once("accumulating resources: ")
         && let Some((_, cause)) = way.rsplit_once("recursed accumulation of path ")
     {
         return format!("{start}in {cause}");
     }
-    match reason.strip_suffix(" is not in Git").filter(|object| object.split(' ').count() == 2) {
-        Some(object) => format!("this target has no {object} in the namespace where it is needed"),
-        // One of the two may be in an application that does not build.
-        None => reason.replace(" is deployed twice, ", " is defined twice, "),
-    }
+    message.to_owned()
 }
 
 fn missing_download(reason: &str) -> Option<&str> {

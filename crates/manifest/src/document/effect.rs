@@ -11,7 +11,7 @@ use serde_json::Value;
 
 pub use super::apply_error::{ApplyError, ApplyErrorCause, PlanWarning, PlanWarningCause};
 use super::content::Content;
-use super::edited_file::path_of;
+use super::edited_file::{is_unknown_effect, path_of};
 pub use super::facts::{
     ContentFact, DeclaredFact, Edge, Facts, InstanceFact, Known, OwnerFact, OwnerState, RoleFact,
     Selected, Selection, VolumeFact,
@@ -304,6 +304,11 @@ impl Effect {
     /// The highest class of its changes.
     pub fn worst_class(&self) -> Class {
         self.changes.iter().map(|change| change.class).max().unwrap_or(Class::None)
+    }
+
+    /// The changes that stand for parts which cannot be built.
+    pub fn gap_records(&self) -> impl Iterator<Item = &Change> {
+        self.changes.iter().filter(|change| is_unknown_effect(&change.id))
     }
 
     /// Why the change makes a build fail; nothing if it does not.

@@ -78,12 +78,7 @@ pub(super) fn find(
 
 /// Whether an application has fewer reasons not to build after the change than before it.
 fn narrows_gap(effect: &Effect) -> bool {
-    let mut records =
-        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
-    records.any(|record| {
-        BuildGap::of_side(&record.after).reason_count()
-            < BuildGap::of_side(&record.before).reason_count()
-    })
+    effect.gap_records().any(|record| BuildGap::trend(record).is_lt())
 }
 
 fn writes_object(change: &Change) -> bool {

@@ -154,7 +154,7 @@ pub(super) fn of_plan(
         effect.changes.iter().filter_map(|change| edited_file::path_of(&change.id)).collect();
     let with_row: BTreeSet<String> =
         objects.iter().filter_map(|object| edited_file::path_of(&object.change.id)).collect();
-    let records = effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
+    let records = effect.gap_records();
     let gaps: Vec<BuildGap<'_>> =
         records.map(|change| BuildGap::of(&change.before, &change.after)).collect();
     let sources = source_diff::beyond_whole_texts(page.plan);
@@ -390,7 +390,10 @@ pub(super) fn unplanned(edits: &[SourceEdit], context: ChangeContext<'_>) -> Vec
         diff: diff_without_digests(edit, context.detail, masker.as_ref()),
         uncut: None,
         content: Content::of_edit(edit),
-        reading: Reading::OnlyText,
+        reading: match context.rendered_paths.contains(&edit.path) {
+            true => Reading::NoEffect,
+            false => Reading::OnlyText,
+        },
     });
     edits.collect()
 }

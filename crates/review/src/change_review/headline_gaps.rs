@@ -84,7 +84,7 @@ pub(super) fn without_rows(plans: &[PlanChanges<'_>], context: ChangeContext<'_>
         ];
     }
     if let Some(summary) = context.gap_summary {
-        if !plans.is_empty() {
+        if !plans.is_empty() || !context.rendered_paths.is_empty() {
             return vec![Span::text(format!("No rendered object shows an effect. {summary}"))];
         }
         return vec![Span::text("No review of "), subject, Span::text(format!(". {summary}"))];

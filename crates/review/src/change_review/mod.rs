@@ -79,6 +79,8 @@ pub struct ChangeContext<'c> {
     pub gaps: &'c [Gap],
     /// A sentence for the first line, if the gaps may hide an effect: `1 file was not understood.`
     pub gap_summary: Option<&'c str>,
+    /// The changed paths of which all readers were rendered.
+    pub rendered_paths: &'c [String],
     /// How many manifests of plain directories the change makes unreadable.
     pub broken_files: usize,
     /// Whether no project names the environments, so that a plan may have a default one.

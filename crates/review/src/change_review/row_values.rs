@@ -58,7 +58,9 @@ impl Assignment {
 pub(super) struct RowValues {
     /// How many lines each can still account for.
     assignments: HashMap<Assignment, usize>,
-    /// The names and the values of those.
+    /// The names and values of the lines that an edited text has on both sides.
+    kept_lines: HashSet<[String; 2]>,
+    /// The names and the values of the assignments.
     terms: HashSet<String>,
     /// Their words, and those in the names of the objects.
     words: HashSet<String>,
@@ -106,6 +108,10 @@ impl RowValues {
         for line in lines.filter(|line| line.side != Side::Both) {
             self.add_line(line.side == Side::After, line.text);
         }
+        let old_lines: HashSet<&str> = before.lines().collect();
+        let kept = after.lines().filter(|line| old_lines.contains(line));
+        let kept = kept.filter_map(|line| Assignment::parse(true, line, ':'));
+        self.kept_lines.extend(kept.map(|line| [line.name, line.value]));
     }
 
     fn add_line(&mut self, is_new: bool, line: &str) {
@@ -229,8 +235,13 @@ impl RowValues {
     pub(super) fn take_fields(&mut self, lines: &[DiffLine]) -> bool {
         let assignments = assignments(lines, ':');
         let mut has_all = !assignments.is_empty();
+        let all: HashSet<Assignment> = assignments.iter().cloned().collect();
         for assignment in assignments {
-            if !self.take(&assignment) {
+            // The diff of a file may remove and add a line that the diff of its text keeps.
+            let is_realigned = all
+                .contains(&Assignment { is_new: !assignment.is_new, ..assignment.clone() })
+                && self.kept_lines.contains(&[assignment.name.clone(), assignment.value.clone()]);
+            if !self.take(&assignment) && !is_realigned {
                 let parts = assignment.parts();
                 has_all &= !parts.is_empty() && parts.iter().all(|part| self.take(part));
             }

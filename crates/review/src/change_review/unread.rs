@@ -97,13 +97,13 @@ pub(super) fn lines(
 
 /// The gaps of the old side that the change closes or narrows, and not by deleting their applications.
 fn closed_gaps(effect: &Effect) -> impl Iterator<Item = BuildGap<'_>> {
-    let records = effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
+    let records = effect.gap_records();
     let of_applications = records.filter_map(move |record| {
         let gap = BuildGap::of_side(&record.before);
         let mut deleted = effect.changes.iter().filter(|change| change.after.is_null());
         // An object with several definitions was rendered.
         let is_closed = gap.cause != Some(GapCause::Conflict)
-            && BuildGap::of_side(&record.after).reason_count() < gap.reason_count()
+            && BuildGap::trend(record).is_lt()
             && !deleted.any(|application| gap.is_about(&application.id));
         is_closed.then_some(gap)
     });
@@ -130,8 +130,7 @@ pub(super) fn mended_gaps(effect: &Effect) -> impl Iterator<Item = BuildGap<'_>>
 
 /// Whether the files of an application were broken before the change, and none are after it.
 pub(super) fn repairs_build(effect: &Effect) -> bool {
-    let mut records =
-        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
+    let mut records = effect.gap_records();
     mended_gaps(effect).next().is_some()
         && !records.any(|record| was_mistake(&BuildGap::of_side(&record.after)))
 }
@@ -143,7 +142,7 @@ pub(super) fn repairs_entry_point(effect: &Effect) -> bool {
 
 /// Whether each application with broken files had such files before the change too.
 pub(super) fn was_broken_before(effect: &Effect) -> bool {
-    let records = effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
+    let records = effect.gap_records();
     let mut broken =
         records.filter(|record| was_mistake(&BuildGap::of_side(&record.after))).peekable();
     broken.peek().is_some()
@@ -160,16 +159,6 @@ pub(super) fn fails_only_in_new_applications(effect: &Effect) -> bool {
     applications.all(|application| application.is_some_and(|id| added.contains(&id)))
 }
 
-/// Whether an application is rendered less after the change than before it.
-fn opens_gap(effect: &Effect) -> bool {
-    let mut records =
-        effect.changes.iter().filter(|change| edited_file::is_unknown_effect(&change.id));
-    records.any(|record| {
-        BuildGap::of_side(&record.after).reason_count()
-            > BuildGap::of_side(&record.before).reason_count()
-    })
-}
-
 /// Takes out the definitions that a plan with a new gap leaves behind, and names them in a line. A chart
 /// that is not rendered gives up none, and the plan does not say whose they are.
 pub(super) fn take_kept_definitions(
@@ -177,7 +166,8 @@ pub(super) fn take_kept_definitions(
     items: &mut Vec<ChangeItem>,
     detail: Detail,
 ) -> Option<Line> {
-    if !effect.is_broken() && !opens_gap(effect) {
+    let opens_gap = effect.gap_records().any(|record| BuildGap::trend(record).is_gt());
+    if !effect.is_broken() && !opens_gap {
         return None;
     }
     let kept = Vec::from_iter(items.extract_if(.., |item| {
@@ -224,10 +214,15 @@ pub(super) fn uncompared_note(
 ) -> Option<Line> {
     let text = if uncompared > 0 {
         let objects = labels::count(uncompared as u64, "object");
-        let remedy = if repairs_build(effect) {
-            " To compare them, give `diff` a range that starts before the build broke."
-        } else {
-            ""
+        let old_mistake = closed_gaps(effect).filter(was_mistake).find_map(|gap| gap.cause);
+        let remedy = match old_mistake {
+            _ if repairs_build(effect) => {
+                " To compare them, give `diff` a range that starts before the build broke."
+                    .to_owned()
+            }
+            // A missing download can be the reason, so this is not called a repair.
+            Some(cause) => format!(" Without this change, {}.", cause.describe()),
+            None => String::new(),
         };
         format!(
             "Not compared: {objects}, which classes and policies count as new (--full shows them). Any new object may exist already.{remedy}"

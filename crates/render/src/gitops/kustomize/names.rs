@@ -1,5 +1,6 @@
 //! Puts the names of the repository back where Kustomize prints those of the rewritten copy.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::Overlay;
@@ -10,7 +11,10 @@ impl Overlay {
     /// Restores the paths in the message of a failed run.
     pub(in crate::gitops) fn restore_names(&self, error: RenderError) -> RenderError {
         let RenderError::Failed { program, mut said } = error else { return error };
-        let overlays = self.with_bases();
+        let mut overlays = self.with_bases();
+        // Several overlays can have copies of one name. Kustomize names the one that fails last, or else
+        // it is this one.
+        overlays.sort_by_key(|(overlay, _)| Reverse(said.rfind(&overlay.name)));
         for (overlay, _) in &overlays {
             for (copy, entry) in &overlay.entries {
                 said = said
