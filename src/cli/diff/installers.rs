@@ -1,14 +1,26 @@
 //! Finds the programs that install a discovered target. They may set its values, or use only a part of it,
 //! so the review says what it has assumed instead.
 
-use countersign_manifest::document::json::{list, text};
+use countersign_manifest::document::effect::{Change, Effect, Renderer};
+use countersign_manifest::document::json::{list, text, walk_with_pointers};
 use countersign_manifest::kustomization::{resolve, split};
 use countersign_project::config::DirectoryTarget;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 
 /// What the review assumes about a target, where the repository gives a reason for doubt.
-pub(super) fn assumptions(target: &DirectoryTarget, files: &RepositoryFiles) -> Vec<String> {
-    [about_installer(target, files), about_release(target, files)].into_iter().flatten().collect()
+pub(super) fn assumptions(
+    target: &DirectoryTarget,
+    effect: &Effect,
+    files: &RepositoryFiles,
+) -> Vec<String> {
+    [
+        about_installer(target, files),
+        about_release(target, files),
+        about_namespace(target, effect, files),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 /// A wrapper that has the name of the chart inside it is often installed under the name of its directory.
@@ -22,6 +34,37 @@ fn about_release(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<St
         format!(
             "the release of {directory}/ is named {release}; the names of its objects may differ"
         )
+    })
+}
+
+/// Says so if a new value may have the namespace that a chart gets when nothing says where it is installed.
+fn about_namespace(
+    target: &DirectoryTarget,
+    effect: &Effect,
+    files: &RepositoryFiles,
+) -> Option<String> {
+    if target.render != Some(Renderer::Helm) || target.namespace.is_some() {
+        return None;
+    }
+    let directory = target.path.prefix();
+    let mut templates =
+        files.paths().filter(|path| path.starts_with(&format!("{directory}templates/")));
+    let is_shown = effect.changes.iter().any(gains_default_namespace)
+        && templates
+            .any(|path| files.text(path).is_some_and(|text| text.contains(".Release.Namespace")));
+    is_shown.then(|| format!("the chart {directory} is installed in the namespace `default`"))
+}
+
+/// The object's own namespace does not count, because its row leaves that out.
+fn gains_default_namespace(change: &Change) -> bool {
+    walk_with_pointers(&change.after).any(|(path, value)| {
+        let field = path.as_str();
+        let is_name = |text: &str| {
+            text.contains(".default") || (text == "default" && field.ends_with("/namespace"))
+        };
+        field != "/metadata/namespace"
+            && value.as_str().is_some_and(is_name)
+            && change.before.pointer(field) != Some(value)
     })
 }
 

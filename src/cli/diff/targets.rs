@@ -81,11 +81,16 @@ impl Discovered {
     /// Adds what the search has to say.
     pub(super) fn report_to(self, diff: &mut Diff) {
         let mut lone_charts = BTreeSet::new();
-        for proposal in diff.drafts.iter().map(|draft| &draft.plan.document().proposal) {
+        for plan in diff.drafts.iter().map(|draft| draft.plan.document()) {
+            let proposal = &plan.proposal;
             if let Ok(target) = self.config.target(&proposal.environment, &proposal.target)
                 && let Some(directory) = target.as_directory()
             {
-                diff.assumptions.extend(installers::assumptions(directory, &self.files));
+                diff.assumptions.extend(installers::assumptions(
+                    directory,
+                    &plan.effect,
+                    &self.files,
+                ));
                 if directory.render == Some(Renderer::Helm) {
                     lone_charts.insert(directory.path.prefix());
                 }

@@ -357,3 +357,47 @@ fn an_example_of_values_is_no_deployment() {
     let text = review(&team, "sed -i s/one/two/ web/templates/a.yaml");
     assert!(text.contains("real") && !text.contains("invented"), "{text}");
 }
+
+#[test]
+fn a_value_with_the_namespace_of_a_lone_chart_is_said_to_be_assumed() {
+    let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web, namespace: '{{ .Release.Namespace }}'}\n\
+        data: {size: '{{ .Values.size }}', url: 'db.{{ .Release.Namespace }}:{{ .Values.port }}'}\n";
+    for (edit, is_assumed) in [("s/5432/5433/", true), ("s/small/large/", false)] {
+        let team = without_project(&[
+            ("web/Chart.yaml", CHART),
+            ("web/values.yaml", "port: 5432\nsize: small\n"),
+            ("web/templates/a.yaml", template),
+        ]);
+        let text = review(&team, &format!("sed -i {edit} web/values.yaml"));
+        assert_eq!(text.contains("is installed in the namespace `default`"), is_assumed, "{text}");
+    }
+}
+
+#[test]
+fn a_rendered_edit_without_an_effect_is_not_called_unknown_beside_an_assumption() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("a")),
+        ("web/Chart.yaml", CHART),
+        ("web/templates/a.yaml", &config_map("b")),
+    ]);
+    let text = review(
+        &team,
+        "echo '{{/* A remark */}}' >>web/templates/a.yaml; echo '# Another' >>app/a.yaml",
+    );
+    assert!(text.contains("Assumed:") && !text.contains("effect unknown"), "{text}");
+}
+
+#[test]
+fn a_build_that_failed_beside_a_missing_download_is_said_to_have_failed() {
+    let overlay =
+        |more: &str| format!("resources: ['https://git.example/base.yaml', a.yaml{more}]\n");
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/kustomization.yaml", &overlay(", a.yaml")),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    team.write("app/kustomization.yaml", &overlay(""));
+    let text = review(&team, "true");
+    assert!(text.contains("Without this change, Kustomize or Helm fails."), "{text}");
+}

@@ -341,6 +341,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_line_that_only_the_diff_of_the_file_moves_needs_no_field() {
+        let explains = |moved: &str| {
+            let mut values = RowValues::default();
+            values.add_edited_text(["a: 1\nkept: 2\n", "kept: 2\na: 3\n"]);
+            let lines = [
+                (Side::Before, "a: 1"),
+                (Side::Before, moved),
+                (Side::After, moved),
+                (Side::After, "a: 3"),
+            ];
+            values.take_fields(&lines.map(|(side, text)| DiffLine::Text(side, 0, text.to_owned())))
+        };
+        assert!(explains("kept: 2") && !explains("elsewhere: 2"));
+    }
+
+    #[test]
     fn a_line_of_a_module_is_not_explained_by_a_common_value() {
         let mut values = RowValues::default();
         values.add(true, "", &json!({"enabled": true, "size": 1, "zone": "eu-north"}));
