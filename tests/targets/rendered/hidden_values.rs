@@ -95,12 +95,6 @@ fn a_comment_has_no_new_value_that_a_template_hashes() {
         text.contains("large") && text.contains("may become a Secret") && !text.contains("zebra"),
         "{text}"
     );
-
-    // With only a new label, the Secret hides no edit.
-    team.write("web/values.yaml", "size: large\nunread: okapi\n");
-    team.write("web/templates/a.yaml", &secret.replace("name: web", "name: web, labels: {a: b}"));
-    let text = team.ok(&with_programs("cs -q diff -o markdown"));
-    assert!(text.contains("unread: okapi"), "{text}");
 }
 
 #[test]

@@ -155,8 +155,6 @@ impl<'d> Describer<'d> {
             is_conditional: false,
             is_dropped_hook,
             has_varying_values,
-            may_change_secret: original.resource.is_secret()
-                && (has_varying_values || compared.is_none_or(|secret| secret.values_differ)),
             id: object::short_id(&item.id),
             numbers: vec![item.number],
             renamed_to: None,

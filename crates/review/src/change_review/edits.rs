@@ -291,8 +291,8 @@ pub(super) fn unexplained<'e>(
     }
     let mut values = RowValues::new(entries);
     // A template may hash a value into a Secret, and then no rule finds that value in its file.
-    let may_publish_secret =
-        context.masker.is_some() && entries.iter().any(|entry| entry.first.may_change_secret);
+    let may_publish_secret = context.masker.is_some()
+        && entries.iter().any(|entry| entry.first.change.resource.is_secret());
     let mut edits =
         Vec::from_iter(files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values)));
     // The fields that a rendered edit explains cannot stand for an equal edit of another file too.

@@ -189,8 +189,6 @@ pub(crate) struct ObjectChange {
     pub(super) is_dropped_hook: bool,
     /// Whether it has values that are random, and so differ between any two builds.
     pub(crate) has_varying_values: bool,
-    /// Whether it is a Secret, and no build has found that its values stay.
-    pub(crate) may_change_secret: bool,
     /// The change as it may be shown: masked, and without the marks of a build.
     pub(crate) change: Change,
 }
