@@ -43,7 +43,7 @@ fn about_namespace(
     effect: &Effect,
     files: &RepositoryFiles,
 ) -> Option<String> {
-    if target.render != Some(Renderer::Helm) || target.namespace.is_some() {
+    if target.render != Some(Renderer::Helm) {
         return None;
     }
     let directory = target.path.prefix();

@@ -315,8 +315,12 @@ fn module_tables(discovery: &Discovery, default: &Label) -> String {
     tables
 }
 
+/// Below the top, the name of the root itself does not count: `clusters/docs` may be a cluster.
 fn is_sample_entry_point(target: &Target) -> bool {
-    removed_targets::entry_point(target).is_some_and(|path| is_sample(path.as_str()))
+    removed_targets::entry_point(target).is_some_and(|path| match split(path.as_str()) {
+        ("", name) => is_sample(name),
+        (above, _) => is_sample(above),
+    })
 }
 
 /// Whether a kustomization above an overlay has it only as a comment, which is how people turn one off.

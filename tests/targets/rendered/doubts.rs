@@ -379,7 +379,10 @@ fn a_rendered_edit_without_an_effect_is_not_called_unknown_beside_an_assumption(
         ("root/app.yaml", &application("path: app")),
         ("app/a.yaml", &config_map("a")),
         ("web/Chart.yaml", CHART),
-        ("web/templates/a.yaml", &config_map("b")),
+        (
+            "web/templates/a.yaml",
+            &config_map("b").replace("one", "'{{ lookup \"v1\" \"Secret\" \"a\" \"b\" | len }}'"),
+        ),
     ]);
     let text = review(
         &team,

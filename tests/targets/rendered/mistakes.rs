@@ -284,6 +284,7 @@ fn a_renamed_ingress_has_an_alarm_only_if_its_edit_would_have_one() {
         ("nginx", "", true),
         // Its load balancer is made anew.
         ("alb", &with_dns, true),
+        ("null", &with_dns, true),
     ] {
         let team = without_project(&[("app/web.yaml", &ingress("web", class, login))]);
         team.write("app/web.yaml", &ingress("shop", class, annotations));

@@ -522,7 +522,11 @@ fn a_hook_that_goes_or_gets_another_name_destroys_nothing() {
         ("app/a.yaml", &config_map("a")),
         (
             "app/job.yaml",
-            &job.replace("argocd.argoproj.io/hook: Sync", "helm.sh/hook: pre-upgrade"),
+            &job.replace("argocd.argoproj.io/hook: Sync", "helm.sh/hook: pre-upgrade").replacen(
+                "metadata: {",
+                "metadata: {labels: {release: web, heritage: Helm}, ",
+                1,
+            ),
         ),
     ]);
     let text = review(&team, "rm app/job.yaml");
@@ -552,4 +556,13 @@ fn the_expected_output_of_a_test_is_no_cluster() {
     ]);
     let text = review(&team, "sed -i s/sample/changed/ tests/chart.expected.yaml");
     assert!(text.contains("name: changed") && !text.contains("Plan:"), "{text}");
+
+    let team = without_project(&[
+        ("clusters/prod/app.yaml", super::diff::FLUX),
+        ("clusters/docs/app.yaml", &super::diff::FLUX.replace("./app", "./other")),
+        ("app/a.yaml", &config_map("a")),
+        ("other/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed -i s/other/app/ clusters/docs/app.yaml");
+    assert!(text.contains("1 to destroy"), "{text}");
 }

@@ -153,6 +153,8 @@ fn a_deleted_secret_of_ksops_loses_no_data_and_no_other_can_claim_that() {
         assert!(text.contains("Secret shop/login"), "{text}");
         assert_eq!(text.contains("DATA-LOSS"), loses_data, "{text}");
     }
+    let plain = without_project(&[("app/a.yaml", &config_map("a")), ("app/claim.yaml", claim)]);
+    plain.says(&with_programs("rm app/claim.yaml; cs -q diff"), 0, "DATA-LOSS");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, TargetIdentity};
+use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP};
 use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE, is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
@@ -12,7 +12,7 @@ use countersign_risk::objects::object_fields::annotation;
 
 use super::noise::{NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
-use super::{ChangeContext, bulk, edits, new_object, releases};
+use super::{ChangeContext, bulk, edits, hooks, new_object};
 use crate::change::ChangeItem;
 use crate::field_change::{FieldView, changed_fields};
 use crate::masking::PageMasker;
@@ -104,7 +104,7 @@ impl<'d> Describer<'d> {
         let is_dropped_hook = item.verb == Verb::Delete
             && item.id.kind == "Job"
             && item.class < Class::Outage
-            && runs_as_hook(target, &change);
+            && hooks::runs_as_hook(self.page.plan, &change);
         if is_dropped_hook && description.risk.flags.is_empty() {
             description.effects = vec![vec![Span::text("is a hook, so this deletes no run of it")]];
         }
@@ -368,19 +368,6 @@ impl<'d> Describer<'d> {
         }
         notes
     }
-}
-
-/// Whether Helm or Argo CD runs the old object as a hook, and so never prunes it. A Flux Kustomization
-/// knows no hooks. Source: `getSyncTasks` in gitops-engine.
-fn runs_as_hook(target: &TargetIdentity, change: &Change) -> bool {
-    let is_of_helm = !annotation(&change.before, "helm.sh/hook").is_empty();
-    let is_of_argo_cd =
-        !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
-    if target.is_entry_point() && !target.is_flux() {
-        return is_of_helm || is_of_argo_cd;
-    }
-    let is_rendered = target.is_text() && target.unrendered_folder().is_none();
-    is_of_helm && is_rendered && releases::release_label(change).is_some()
 }
 
 /// Whether each changed field has a `${VARIABLE}` in place of a part of its old value.

@@ -14,6 +14,7 @@ mod field_values;
 mod findings;
 mod headline;
 mod headline_gaps;
+mod hooks;
 mod image_items;
 mod markdown;
 mod moved_lines;

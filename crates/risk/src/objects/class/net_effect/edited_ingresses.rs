@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use countersign_core::document::ids::ResourceId;
 
-use super::routes::has_own_address;
+use super::routes::{has_own_address, ingress_class};
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::old_ingress::in_current_form;
 use crate::objects::facts::Side;
@@ -26,7 +26,9 @@ pub(super) fn pair(cases: &[ChangeView<'_>]) -> BTreeMap<ResourceId, ResourceId>
     ingresses.retain(|case| !pairs.contains_key(&case.id));
     pairs.extend(pair_by(&ingresses, |case, side| {
         let ingress = in_current_form(case.on(side));
-        let spec = ingress.get("spec").filter(|_| !has_own_address(&ingress))?;
+        // Without a class, the controller may be that of a cloud.
+        let keeps_address = !ingress_class(&ingress).is_empty() && !has_own_address(&ingress);
+        let spec = ingress.get("spec").filter(|_| keeps_address)?;
         Some(spec.to_string())
     }));
     pairs
