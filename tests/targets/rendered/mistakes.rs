@@ -293,3 +293,36 @@ fn a_renamed_ingress_has_an_alarm_only_if_its_edit_would_have_one() {
         assert_eq!(has_alarm, is_alarm, "{text}");
     }
 }
+
+#[test]
+fn only_a_scale_subresource_that_loses_a_path_can_fail_an_autoscaler() {
+    let definition = |subresources: &str| {
+        format!(
+            "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {{name: shelves.shop.example}}\n\
+             spec: {{group: shop.example, scope: Namespaced, names: {{kind: Shelf, plural: shelves}}, versions: [{{name: v1, \
+             served: true, storage: true, schema: {{openAPIV3Schema: {{type: object}}}}, subresources: {{{subresources}}}}}]}}\n"
+        )
+    };
+    let scale = "scale: {specReplicasPath: .spec.count, statusReplicasPath: .status.count}";
+    for (old, new, may_fail) in [("", scale, false), (scale, "", true)] {
+        let team = without_project(&[("app/a.yaml", &definition(old))]);
+        team.write("app/a.yaml", &definition(new));
+        let text = review(&team, "true");
+        assert_eq!(text.contains("autoscalers may fail"), may_fail, "{text}");
+    }
+}
+
+#[test]
+fn a_subject_without_a_namespace_gets_none_that_is_only_assumed() {
+    let team =
+        without_project(&[("web/Chart.yaml", CHART), ("web/templates/a.yaml", &config_map("a"))]);
+    team.write(
+        "web/templates/b.yaml",
+        "apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\n\
+         metadata: {name: web, namespace: '{{ .Release.Namespace }}'}\n\
+         roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}\n\
+         subjects: [{kind: ServiceAccount, name: web}]\n",
+    );
+    let text = review(&team, "true");
+    assert!(text.contains("gives ServiceAccount web the role"), "{text}");
+}

@@ -255,10 +255,11 @@ fn administers_new_namespace(context: &RuleContext<'_>) -> bool {
 
 fn describe_subject(context: &RuleContext<'_>, subject: &str) -> String {
     let (kind, name) = subject.split_once(' ').unwrap_or_default();
-    // A namespace that the binding names nowhere may only be assumed.
+    // A namespace that the binding names nowhere may only be assumed. So may `default`, which a chart gets
+    // when nothing says where it is installed.
     let own = context.case.id.namespace.as_str();
     let is_written = [context.before(), context.after()].into_iter().any(|binding| {
-        text(binding, "/metadata/namespace") == own
+        (text(binding, "/metadata/namespace") == own && own != "default")
             || list(binding, "/subjects").iter().any(|one| text(one, "/namespace") == own)
     });
     let name = match name.split_once('/') {

@@ -57,26 +57,27 @@ fn check_versions(context: &RuleContext<'_>, out: &mut Findings) {
             out.add(OUTAGE, CERTAIN, "crd.unserved", says);
         }
         let Some(new) = new else { continue };
-        let status = |version: &Value| version.pointer("/subresources/status").is_some();
-        if status(old) != status(new) {
-            out.add(
-                DISRUPTIVE,
-                POSSIBLE,
-                "crd.status",
-                "its status subresource changes, so controllers may fail to write the status",
-            );
-        }
-        if status(old) == status(new)
-            && old.pointer("/subresources") != new.pointer("/subresources")
-        {
-            out.add(
-                DISRUPTIVE,
-                POSSIBLE,
-                "crd.subresources",
-                "its scale subresource changes, so autoscalers may fail",
-            );
-        }
+        check_subresources(old, new, out);
         check_schema(context, old, new, out);
+    }
+}
+
+fn check_subresources(old: &Value, new: &Value, out: &mut Findings) {
+    let [had_status, has_status] =
+        [old, new].map(|version| version.pointer("/subresources/status").is_some());
+    if had_status != has_status {
+        let says = if has_status {
+            "gains a status subresource, so a write of the whole object no longer sets its status"
+        } else {
+            "loses its status subresource, so controllers may fail to write the status"
+        };
+        out.add(DISRUPTIVE, POSSIBLE, "crd.status", says);
+    } else if old.pointer("/subresources") != new.pointer("/subresources") {
+        let loses_path = members(old, "/subresources/scale")
+            .any(|(name, path)| new.pointer(&format!("/subresources/scale/{name}")) != Some(path));
+        let says =
+            if loses_path { "its scale subresource changes, so autoscalers may fail" } else { "" };
+        out.add(DISRUPTIVE, POSSIBLE, "crd.subresources", says);
     }
 }
 
