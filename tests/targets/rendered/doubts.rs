@@ -404,3 +404,20 @@ fn a_build_that_failed_beside_a_missing_download_is_said_to_have_failed() {
     let text = review(&team, "true");
     assert!(text.contains("Without this change, Kustomize or Helm fails."), "{text}");
 }
+
+#[test]
+fn a_lone_chart_that_asks_for_an_api_may_have_more_objects() {
+    let monitor = "{{ if .Capabilities.APIVersions.Has \"monitoring.coreos.com/v1\" }}\n\
+        {apiVersion: monitoring.coreos.com/v1, kind: ServiceMonitor, metadata: {name: web}}\n{{ end }}\n";
+    let template = config_map("a");
+    let files = [
+        ("web/Chart.yaml", CHART),
+        ("web/templates/a.yaml", &template),
+        ("web/templates/b.yaml", monitor),
+    ];
+    for (count, asks) in [(2, false), (3, true)] {
+        let text =
+            review(&without_project(&files[..count]), "sed -i s/one/two/ web/templates/a.yaml");
+        assert_eq!(text.contains("also makes ServiceMonitor if"), asks, "{text}");
+    }
+}

@@ -1,13 +1,16 @@
 //! Finds out whether a chart depends on what `helm template` cannot know: `lookup` and
 //! `.Release.Revision`. Many charts have them in branches that are not taken, so a copy in which they
-//! fail is rendered.
+//! fail is rendered. Another copy finds every custom API that it asks for.
 
+use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex::Regex;
 
 use crate::gitops::RenderError;
+use crate::gitops::output::parse_documents;
 use crate::gitops::tree::{Blob, Files};
+use crate::gitops::value::Fields;
 
 /// Starts the message with which the copy fails.
 const MARK: &str = "countersign-probe:";
@@ -16,8 +19,32 @@ static LOOKUP: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r#"([\s({|])lookup\s+(["$.(`])"#).ok());
 static REVISION: LazyLock<Option<Regex>> =
     LazyLock::new(|| Regex::new(r"[$\w.]*\.Release\.Revision\b").ok());
+/// The group of a custom API has a dot.
+static HAS_CUSTOM_API: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r#"[$\w.]*\.Capabilities\.APIVersions\.Has\s+"[a-z0-9-]+\.[^"]+""#).ok()
+});
 
-/// Turns loaded files into that copy. Returns false if the chart has neither.
+/// Turns loaded files into the copy that finds each custom API. Returns false if the chart asks for none.
+pub(in crate::gitops) fn assume_custom_apis(files: &mut Files) -> bool {
+    let Some(question) = HAS_CUSTOM_API.as_ref() else { return false };
+    let mut is_changed = false;
+    for blob in files.values_mut() {
+        let text = blob.loaded().and_then(|bytes| str::from_utf8(bytes).ok());
+        if let Some(text) = text.filter(|text| question.is_match(text)) {
+            *blob = Blob::new(question.replace_all(text, "true").into_owned());
+            is_changed = true;
+        }
+    }
+    is_changed
+}
+
+/// The kinds in the output of Helm; none if it does not parse.
+pub(in crate::gitops) fn kinds_in(printed: &[u8]) -> BTreeSet<String> {
+    let objects = parse_documents("the output of Helm", printed).unwrap_or_default();
+    objects.iter().map(|object| object.value.text("kind").to_owned()).collect()
+}
+
+/// Turns loaded files into the copy whose lookups fail. Returns false if the chart has neither.
 pub(in crate::gitops) fn make_lookups_fail(files: &mut Files) -> bool {
     let Some((lookup, revision)) = LOOKUP.as_ref().zip(REVISION.as_ref()) else { return false };
     // The notes are no object, but may call a helper that looks something up.
