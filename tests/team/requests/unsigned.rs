@@ -32,6 +32,20 @@ fn an_environment_that_overrides_the_value_needs_nobody() {
 }
 
 #[test]
+fn a_job_that_runs_again_takes_no_abandoned_pull_request_with_the_same_diff() {
+    let team = with_sign_from("staging");
+    team.ok(&format!("branch abandoned; {NEW_TAG}; check || true; branch rules"));
+    rewrite_rules(
+        &team,
+        r#"printf '\n[environments.prod]\nsign-from = "outage"\n' >> countersign.toml"#,
+    );
+    team.ok(&format!("branch real; {NEW_TAG}; check; land; git clean -qfd"));
+    let again = team.ok("cs ci merged --base HEAD^; git clean -qfd");
+    assert!(!again.contains("abandoned"), "{again}");
+    team.says("cs audit", 0, "1 unsigned");
+}
+
+#[test]
 fn a_routine_edit_carries_no_other_file_along() {
     let team = with_sign_from("prod staging");
     for (name, edit, reason, verdict) in [

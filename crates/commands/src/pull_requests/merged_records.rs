@@ -111,7 +111,9 @@ pub fn record(
     let mut records = earlier.map(|merge| merge.records.clone()).unwrap_or_default();
     let mut ids = earlier.map(|merge| merge.entry.requests.clone()).unwrap_or_default();
     // A ref may have been missing or damaged at the last try. That can be mended until an apply has begun.
-    if !is_begun(&records, tree, trusted, session)? {
+    if !is_begun(&records, tree, trusted, session)?
+        && !is_settled_without_plans(&records, &ids, tree)?
+    {
         let mut requests =
             RequestRef::matching(tree, &differences, &recorded.without(&last), trusted)?;
         // The revoked key may have rejected the pull request after its last check.
@@ -185,6 +187,18 @@ fn is_begun(
         }
     }
     Ok(false)
+}
+
+/// Whether the recorded pull requests needed no plan, and their refs are deleted. The job has then applied
+/// a plan of its own, and any ref with the same diff belongs to another pull request.
+fn is_settled_without_plans(
+    records: &Records,
+    ids: &BTreeSet<String>,
+    tree: &WorkTree,
+) -> Result<bool, RequestError> {
+    Ok(!ids.is_empty()
+        && records.documents().is_empty()
+        && RequestRef::named(tree, |id| ids.contains(id))?.is_empty())
 }
 
 /// Whether two commits have the same trust.json.
