@@ -39,7 +39,7 @@ pub(super) struct PlanArgs {
     /// Confirm a snippet of a chat answer, or say what it means; the question lists the values
     #[arg(help_heading = "What to plan", long, value_name = "LINE=READING", requires = "file")]
     choose: Vec<String>,
-    /// Name of the plan, if the proposal has none; by default that of the branch or the stack
+    /// Name of the plan, if the proposal has none; by default that of the branch, the stack, or a module's environment
     #[arg(help_heading = "Name and origin", long)]
     name: Option<Label>,
     /// Environment, if the proposal has none; by default the only one

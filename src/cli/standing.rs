@@ -1,6 +1,7 @@
 //! `countersign standing create`, `sign`, `renew`, `list`, `revoke`
 
 use clap::{ArgGroup, Args, Subcommand};
+use countersign_commands::rules::protected_rules;
 use countersign_commands::session::keys;
 use countersign_commands::standing::{manage, sources};
 use countersign_core::document::exit_code::Code;
@@ -245,11 +246,29 @@ fn create(
 
 fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, WorkflowError> {
     let (now, mut texts, mut documents) = (session.now(), Vec::new(), Vec::new());
+    let protected = protected_rules::current(&mut session.workflow());
     for folder in manage::list(&session.workflow())? {
         match Standing::open(&folder, trusted, now) {
             Ok(standing) => {
-                texts.push(manage::describe(&standing) + &state(&standing, trusted, now));
-                documents.push(to_json(&standing, trusted, now));
+                let mut text = manage::describe(&standing) + &state(&standing, trusted, now);
+                let mut document = to_json(&standing, trusted, now);
+                if standing.check(trusted, &[], now).is_ok() {
+                    match why_not_on(protected.as_ref().unwrap_or(trusted), &standing, now) {
+                        None => text.push_str("In force.\n"),
+                        Some(reason) => {
+                            text.push_str(&format!(
+                                "Not in force: {}\n",
+                                Untrusted::prose(&reason)
+                            ));
+                            if let Some(members) = document.as_object_mut() {
+                                members.insert("inForce".to_owned(), false.into());
+                                members.insert("because".to_owned(), reason.into());
+                            }
+                        }
+                    }
+                }
+                texts.push(text);
+                documents.push(document);
             }
             Err(error) => {
                 let name = shell_quote(&folder.name);
@@ -270,6 +289,20 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
     Ok(Code::Ok)
 }
 
+/// Why a rule of the checkout is not in force on the protected branch; `None` if it is.
+fn why_not_on(protected: &Trusted, standing: &Standing, now: Instant) -> Option<String> {
+    let folder =
+        protected.standing.iter().find(|folder| folder.name == standing.terms.name.as_str());
+    let merged = folder.and_then(|folder| Standing::open(folder, protected, now).ok());
+    let Some(merged) = merged.filter(|merged| merged.signed.digest == standing.signed.digest)
+    else {
+        return Some(
+            "the protected branch does not have it; merge it, or run `git fetch`".to_owned(),
+        );
+    };
+    merged.check(protected, &[], now).err().map(|error| format!("on the protected branch, {error}"))
+}
+
 /// Who has signed, and whether that is enough.
 fn state(standing: &Standing, trusted: &Trusted, now: Instant) -> String {
     let signers: Vec<String> = standing.signed.signers().iter().map(Label::to_string).collect();
@@ -280,7 +313,7 @@ fn state(standing: &Standing, trusted: &Trusted, now: Instant) -> String {
     }
     text + &match standing.check(trusted, &[], now) {
         Ok(_) => format!(
-            "In force for {} more days.\n",
+            "It has all signatures, and ends in {} days.\n",
             standing.terms.expires_at.seconds_since(now) / 86_400
         ),
         Err(error) => not_in_force(&error, standing.terms.name.as_str()),

@@ -137,7 +137,13 @@ fn it_is_proposed_signed_renewed_and_revoked() {
         12,
         "nothing was signed",
     );
-    office.ok("cosign images carol; check; land; branch three; bump staging 2; check; land");
+    office.says(
+        "cosign images carol; cs standing list",
+        0,
+        "Not in force: the protected branch does not",
+    );
+    office.says("check; land; cs standing list", 0, "In force.");
+    office.ok("branch three; bump staging 2; check; land");
     assert_eq!(office.json("cs standing list")[0]["signers"], json!(["bob", "carol"]));
     office.says(
         "branch four; cs standing revoke images; check",

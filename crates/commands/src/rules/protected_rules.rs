@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use countersign_change::request::{
-    RemoteBranches, RequestError, WorkTree, is_git_or_ci_config, is_protected, protected_remote_tip,
+    RemoteBranches, RequestError, WorkTree, is_git_or_ci_config, is_protected,
+    protected_remote_tip, protected_tip,
 };
 use countersign_project::files::Scratch;
 use countersign_project::git::ObjectId;
@@ -37,6 +38,17 @@ pub fn newer(fetches: bool, session: &mut Session<'_>) -> Option<Scratch> {
     Trusted::load(files.path()).ok()?;
     session.note("The protected branch has a newer configuration, which is used; `--trusted .` uses the configuration of this branch.");
     Some(files)
+}
+
+/// The rules of the protected branch as this clone knows it. `None` if `--trusted` names the rules, or
+/// if no such branch has any.
+pub fn current(session: &mut Session<'_>) -> Option<Trusted> {
+    if session.trusted.is_some() {
+        return None;
+    }
+    let tree = checkout::open(GIT_TIMEOUT, session).ok()?;
+    let tip = protected_tip(&tree).ok()??;
+    Trusted::load(checkout::extract_rules(&tree, &tip, session).ok()?.path()).ok()
 }
 
 pub(crate) fn fetch_tip(tree: &WorkTree) -> Result<ObjectId, RequestError> {
