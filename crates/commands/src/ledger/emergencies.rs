@@ -69,8 +69,11 @@ pub fn unreviewed(
         let due = if *review_by < session.now() { "is OVERDUE since" } else { "is due by" };
         let next = match (past.request_of(stored.name.as_str()), &signed) {
             (Some(number), _) => format!("`countersign approve --pr {number}`"),
-            (None, Some(_)) => format!("`countersign approve {place}`, and merge that"),
-            (None, None) => format!(
+            // A job unpacks the records of a ref into its work tree, and a reviewer's clone lacks them.
+            (None, Some(_)) if !trusted.config.keeps_records_in_refs() => {
+                format!("`countersign approve {place}`, and merge that")
+            }
+            (None, _) => format!(
                 "`countersign ledger restore {}`, then `countersign approve {place}`, and merge that",
                 stored.plan
             ),
