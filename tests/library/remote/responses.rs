@@ -413,9 +413,9 @@ fn a_missing_permission_is_told_from_an_admission_rule() {
         "metadata": {"name": "held", "finalizers": ["example.invalid/held"]}}));
     case.made(json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "few"},
         "spec": {"hard": {"count/secrets": "0"}}}));
-    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}});
-    let quota = case.namespace.path("resourcequotas/few");
-    admin.wait_for(&quota, "its status", |quota| quota["status"]["hard"].is_object());
+    let secret = json!({"apiVersion": "v1", "kind": "Secret",
+        "metadata": {"name": "s", "namespace": case.namespace.name()}});
+    admin.wait_until_over_quota(&secret);
     let refused = case.refused(case.call(kind("", "v1", "Secret", "secrets"), "s", apply(secret)));
     assert_eq!((&refused.reason, refused.status), (&StatusReason::Denied, 403));
     let name = case.namespace.name();

@@ -145,6 +145,21 @@ impl Client {
             std::thread::sleep(Duration::from_millis(50));
         }
     }
+
+    /// Waits until a quota refuses a dry run that creates this object. Admission reads quotas from a
+    /// cache, which can still be behind when the quota's status has its counts.
+    pub(crate) fn wait_until_over_quota(&self, object: &Value) {
+        let path = format!("{}?fieldManager=setup&dryRun=All", path(object));
+        let begun = Instant::now();
+        loop {
+            let (status, answer) = self.patch(&path, APPLY, object);
+            if answer["message"].as_str().is_some_and(|text| text.contains("exceeded quota")) {
+                return;
+            }
+            assert!(begun.elapsed() < WAIT_TIMEOUT, "{path}: within its quota: {status} {answer}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    }
 }
 
 fn exchange(

@@ -283,10 +283,7 @@ fn an_exceeded_quota_stops_the_apply() {
             "few",
             json!({"spec": {"hard": {"count/configmaps": "1"}}}),
         ));
-        admin.wait_for(&stage.namespace.path("resourcequotas/few"), "counted", |quota| {
-            quota["status"]["used"]["count/configmaps"] == "1"
-        });
-        std::thread::sleep(std::time::Duration::from_secs(1));
+        admin.wait_until_over_quota(&stage.configmap("another", json!({})));
     };
     let interrupted = before_the_write(&quota);
     let ended = stage.apply_with(&plan, Hooks { interrupted: &interrupted, ..Hooks::default() });

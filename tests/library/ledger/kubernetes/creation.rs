@@ -152,10 +152,10 @@ fn an_admission_denial_is_quoted() {
         "spec": {"hard": {"count/configmaps": "1"}},
     });
     cluster().admin().apply(&quota);
-    let path = format!("{}/few", ground.namespace.path("resourcequotas"));
-    cluster().admin().wait_for(&path, "the quota counts", |quota| {
-        quota["status"]["used"]["count/configmaps"] == "1"
-    });
+    cluster().admin().wait_until_over_quota(&json!({
+        "apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": {"name": "another", "namespace": ground.namespace.name()},
+    }));
     let error = ground.store().prepare([7; 16]).unwrap_err();
     assert!(matches!(reason(&error), NamespaceError::Denied { .. }), "{error:?}");
     assert!(said(&error).contains("exceeded quota: few"), "{}", said(&error));

@@ -259,11 +259,7 @@ fn a_quota_denial_is_quoted() {
         "hard": {"count/configmaps": "1"}}}),
         ),
     );
-    stage.cluster.admin().wait_for(
-        &stage.namespace.path("resourcequotas/few"),
-        "the quota is counted",
-        |quota| quota["status"]["used"].is_object(),
-    );
+    stage.cluster.admin().wait_until_over_quota(&stage.configmap("flags", json!({})));
     let change = stage.one(json!({"apply": stage.configmap("flags", json!({"a": "1"}))}));
     let (preview, because) = state(&change);
     assert_eq!(preview, PreviewState::Blocked);

@@ -75,10 +75,9 @@ fn a_new_object_that_cannot_be_previewed_beside_the_old_one_is_shown_as_asked() 
     stage.made("countersign", &selecting(&stage, "web"));
     let hard = json!({"hard": {"count/deployments.apps": "1"}});
     stage.made("admin", &stage.object("v1", "ResourceQuota", "one", json!({"spec": hard})));
-    let quota = stage.namespace.path("resourcequotas/one");
-    stage.cluster.admin().wait_for(&quota, "it is counted", |quota| {
-        quota["status"]["used"]["count/deployments.apps"] == "1"
-    });
+    let mut second = selecting(&stage, "web");
+    second["metadata"]["name"] = json!("second");
+    stage.cluster.admin().wait_until_over_quota(&second);
     let other = selecting(&stage, "other");
     let change = stage.one(json!({"apply": other, "replace": "allowed"}));
     assert_eq!(state(&change), (PreviewState::Deferred, "replace"));
