@@ -53,7 +53,7 @@ impl Canary {
     }
 }
 
-/// Polls the process list until stopped or dropped.
+/// Polls the processes that start after it, until it is stopped or dropped.
 pub(crate) struct ProcessWatcher {
     over: Arc<AtomicBool>,
     lines: Option<JoinHandle<BTreeSet<String>>>,
@@ -64,12 +64,15 @@ impl ProcessWatcher {
     pub(crate) fn every(pause: Duration) -> Self {
         let over = Arc::new(AtomicBool::new(false));
         let ended = Arc::clone(&over);
+        // Reading the older ones again and again, such as the kernel's, would keep a core busy.
+        let older = list_processes();
         let lines = std::thread::spawn(move || {
             let mut lines = BTreeSet::new();
             while !ended.load(Ordering::SeqCst) {
-                for entry in std::fs::read_dir("/proc").unwrap().flatten() {
+                for process in list_processes().difference(&older) {
                     // The process may have just exited.
-                    let line = std::fs::read(entry.path().join("cmdline")).unwrap_or_default();
+                    let line =
+                        std::fs::read(format!("/proc/{process}/cmdline")).unwrap_or_default();
                     lines.insert(String::from_utf8_lossy(&line).replace('\0', " "));
                 }
                 std::thread::sleep(pause);
@@ -84,6 +87,11 @@ impl ProcessWatcher {
         self.over.store(true, Ordering::SeqCst);
         self.lines.take().unwrap().join().unwrap()
     }
+}
+
+fn list_processes() -> BTreeSet<u32> {
+    let entries = std::fs::read_dir("/proc").unwrap().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
 }
 
 impl Drop for ProcessWatcher {

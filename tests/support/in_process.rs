@@ -11,6 +11,10 @@ use countersign_core::instant::Instant;
 use countersign_terminal::process::{ProcessContext, known_variables};
 use serde::{Deserialize, Serialize};
 
+/// As in the program. The commands that run in this process are faster with it.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// A clock that the test controls.
 pub(crate) type Clock = Arc<dyn Fn() -> Instant + Send + Sync>;
 

@@ -28,7 +28,9 @@ MERGE_REQUEST = BRANCH | {
 
 def oracle(*arguments):
     command = [os.environ["GITLAB_CI_LOCAL"], "--file", "oracle.yml", *arguments]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    # Node would compile the same modules at each of many starts.
+    environment = os.environ | {"NODE_COMPILE_CACHE": os.path.join(os.environ["ROOT"], "node-cache")}
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     if done.returncode:
         sys.exit(done.stderr or done.stdout)
     return done.stdout
