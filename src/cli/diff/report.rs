@@ -160,6 +160,7 @@ impl Report<'_> {
             gap_summary: gap_summary.as_deref(),
             rendered_paths: &Vec::from_iter(self.diff.paths_in(ReadState::Rendered)),
             broken_files: self.diff.broken_files,
+            is_refused_by_plan: self.diff.drafts.iter().any(|draft| draft.is_refused),
             environments_are_guessed: !self.rules.is_project(),
             detail: self.detail,
             shows_sources: false,

@@ -216,7 +216,13 @@ spec: {secretName: a, issuerRef: {name: a}, dnsNames: [shop.example]}\n";
         ("clusters/prod/app.yaml", &FLUX.replace("prune:", substitution)),
         ("app/a.yaml", certificate),
     ]);
-    for (name, may_be_equal) in [("'${HOST}.example'", true), ("'${HOST}.test'", false)] {
+    for (name, may_be_equal) in [
+        ("'${HOST}.example'", true),
+        ("'${HOST}.test'", false),
+        ("'${HOST_CANARY}.example'", true),
+        ("'${HOST}-canary.example'", false),
+        ("'${HOST}.${ZONE}.example'", false),
+    ] {
         team.write("app/a.yaml", &certificate.replace("shop.example", name));
         let text = team.ok(&with_programs("cs -q diff | tr -s ' \\n' ' '"));
         assert_eq!(text.contains("unless each variable"), may_be_equal, "{text}");

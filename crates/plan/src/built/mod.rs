@@ -31,6 +31,13 @@ pub const VARYING_VALUE: &str = "unknown--varies-";
 /// The rule which says that the other changes of a plan show the effect of an application's edit.
 pub const BUILT_RULE: &str = "gitops.built";
 
+/// The placeholder for the unknown value with this name, such as `unknown--db-host` for `DB_HOST`.
+pub fn placeholder(name: &str) -> String {
+    let valid = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '-' };
+    let name: String = name.to_lowercase().chars().map(valid).take(253).collect();
+    format!("{UNKNOWN_VALUE}{}", name.trim_matches('-'))
+}
+
 static NULL: Value = Value::Null;
 
 /// Corrects the assessments of an entry point's changes, which are in the order of `changes`.

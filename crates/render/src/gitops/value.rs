@@ -2,6 +2,7 @@
 
 use countersign_core::document::ids::Digest;
 use countersign_manifest::kustomization::first_document;
+pub(super) use countersign_plan::built::placeholder as unknown;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -154,9 +155,4 @@ pub(super) fn normalize(text: &str) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() || c == '.' { c } else { '-' };
     let text: String = text.to_lowercase().chars().map(plain).take(253).collect();
     text.trim_matches(['-', '.']).to_owned()
-}
-
-/// The placeholder for an unknown value.
-pub(super) fn unknown(what: &str) -> String {
-    format!("{UNKNOWN}{}", normalize(what).replace('.', "-"))
 }

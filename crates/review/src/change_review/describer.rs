@@ -6,13 +6,13 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP};
-use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE, is_varying, marks, secrets};
+use countersign_plan::built::{is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::annotation;
 
 use super::noise::{NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
-use super::{ChangeContext, bulk, edits, hooks, new_object};
+use super::{ChangeContext, bulk, edits, hooks, new_object, variables};
 use crate::change::ChangeItem;
 use crate::field_change::{FieldView, changed_fields};
 use crate::masking::PageMasker;
@@ -149,7 +149,7 @@ impl<'d> Describer<'d> {
         }
         let gets_variables = item.verb == Verb::Update
             && !item.is_refused
-            && only_gets_variables(&description, target.is_entry_point());
+            && variables::replace_all_values(&description, self.page.plan);
         let mut object = ObjectChange {
             is_refused: item.is_refused,
             is_conditional: false,
@@ -368,38 +368,6 @@ impl<'d> Describer<'d> {
         }
         notes
     }
-}
-
-/// Whether each changed field has a `${VARIABLE}` in place of a part of its old value.
-fn only_gets_variables(description: &Description, is_substituted: bool) -> bool {
-    let may_be_equal = |field: &FieldView| {
-        let (old, new) = field.before.as_ref().zip(field.after.as_ref())?;
-        let literals = text_around_variables(new, is_substituted)?;
-        let [start, .., end] = literals[..] else { return None };
-        Some(
-            old.strip_prefix(start)?.ends_with(end)
-                && literals.iter().all(|literal| old.contains(literal)),
-        )
-    };
-    description.fields().next().is_some()
-        && description.fields().all(|field| may_be_equal(field) == Some(true))
-}
-
-/// A build that substitutes variables leaves a placeholder for each unknown one, and `${` is plain text.
-fn text_around_variables(value: &str, is_substituted: bool) -> Option<Vec<&str>> {
-    if value.contains(VARYING_VALUE) {
-        return None;
-    }
-    let mut parts = value.split(if is_substituted { UNKNOWN_VALUE } else { "${" });
-    let mut literals = vec![parts.next()?];
-    for part in parts {
-        literals.push(if is_substituted {
-            part.trim_start_matches(|letter: char| letter.is_alphanumeric() || letter == '-')
-        } else {
-            part.split_once('}')?.1
-        });
-    }
-    Some(literals)
 }
 
 /// Whether a field is random on both sides.

@@ -33,6 +33,7 @@ mod rows;
 mod text;
 mod totals;
 mod unread;
+mod variables;
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -84,6 +85,8 @@ pub struct ChangeContext<'c> {
     pub rendered_paths: &'c [String],
     /// How many manifests of plain directories the change makes unreadable.
     pub broken_files: usize,
+    /// Whether `countersign plan` would refuse the change, whatever the policies say.
+    pub is_refused_by_plan: bool,
     /// Whether no project names the environments, so that a plan may have a default one.
     pub environments_are_guessed: bool,
     /// The names of folders in the edited paths that are those of environments, such as `staging`.

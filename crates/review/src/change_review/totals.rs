@@ -85,7 +85,9 @@ pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Opt
             || plans.iter().any(|plan| {
                 plan.first_unread.is_some() || plan.page.plan.effect.planned_after().is_some()
             });
-        text.push_str(if has_gaps {
+        text.push_str(if context.is_refused_by_plan {
+            " No policy denies this, but it cannot be planned."
+        } else if has_gaps {
             " Policies pass on what was read."
         } else {
             " Policies pass."

@@ -1,0 +1,73 @@
+//! Tells whether an edit only puts variables in place of values, so that it may change nothing.
+
+use std::cmp::Reverse;
+
+use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::built::placeholder;
+
+use super::object::Description;
+use crate::field_change::FieldView;
+
+/// Stands for any variable while two values are compared. No manifest has this character.
+const ANY_VARIABLE: &str = "\0";
+
+/// Whether each changed field has a `${VARIABLE}` in place of a part of its old value.
+pub(super) fn replace_all_values(description: &Description, plan: &PlanDocument) -> bool {
+    let is_substituted = plan.effect.target.is_entry_point();
+    let placeholders = if is_substituted { added_placeholders(plan) } else { Vec::new() };
+    let may_be_equal = |field: &FieldView| {
+        let (old, new) = field.before.as_ref().zip(field.after.as_ref())?;
+        // A build that substitutes variables leaves a placeholder for each unknown one, and `${` is plain text.
+        let pattern = if is_substituted {
+            mark_placeholders(new, old, &placeholders)
+        } else {
+            mark_variables(new)?
+        };
+        Some(fits(old, &pattern))
+    };
+    description.fields().next().is_some()
+        && description.fields().all(|field| may_be_equal(field) == Some(true))
+}
+
+/// The placeholders of the variables in added lines, the longest first. A placeholder alone does not
+/// show where it ends: `${APP}-canary` and `${APP_CANARY}` give the same text.
+fn added_placeholders(plan: &PlanDocument) -> Vec<String> {
+    let hunks = plan.proposal.sources.iter().filter_map(|edit| edit.hunks()).flatten();
+    let added = hunks.flat_map(|hunk| hunk.lines).filter(|line| !line.is_old());
+    let expressions =
+        added.filter_map(|line| line.visible()).flat_map(|line| line.split("${").skip(1));
+    let names = expressions.filter_map(|rest| Some(rest.split_once('}')?.0));
+    let mut placeholders = Vec::from_iter(names.map(placeholder));
+    placeholders.sort_by_key(|text| Reverse(text.len()));
+    placeholders
+}
+
+/// A placeholder that the old value has too is no new variable.
+fn mark_placeholders(new: &str, old: &str, placeholders: &[String]) -> String {
+    let mut pattern = new.to_owned();
+    for placeholder in placeholders.iter().filter(|placeholder| !old.contains(*placeholder)) {
+        pattern = pattern.replace(placeholder, ANY_VARIABLE);
+    }
+    pattern
+}
+
+/// `None` if a `${` is not closed.
+fn mark_variables(value: &str) -> Option<String> {
+    let mut parts = value.split("${");
+    let mut literals = vec![parts.next()?];
+    for part in parts {
+        literals.push(part.split_once('}')?.1);
+    }
+    Some(literals.join(ANY_VARIABLE))
+}
+
+/// Whether the pattern has a variable, and some values of its variables make it the old value.
+fn fits(old: &str, pattern: &str) -> bool {
+    let literals = Vec::from_iter(pattern.split(ANY_VARIABLE));
+    let [start, middle @ .., end] = literals.as_slice() else { return false };
+    let between = old.strip_prefix(start).and_then(|rest| rest.strip_suffix(end));
+    let after_middle = between.and_then(|between| {
+        middle.iter().try_fold(between, |rest, literal| Some(rest.split_once(literal)?.1))
+    });
+    after_middle.is_some()
+}
