@@ -14,6 +14,7 @@ mod gate;
 mod generated;
 mod guards;
 mod hidden_values;
+mod hooks;
 mod mistakes;
 mod new_entry_points;
 mod nothing_invented;

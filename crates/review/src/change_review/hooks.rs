@@ -2,11 +2,12 @@
 //!
 //! Sources: `getSyncTasks` in gitops-engine, and "Chart Hooks" in the documentation of Helm.
 
+use countersign_core::document::source_edit::{SourceEdit, SourceLine};
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_risk::objects::object_fields::annotation;
 
-use super::releases::release_label;
+use super::releases::{release_label, release_name};
 
 /// Asks about the old object. A Flux Kustomization knows no hooks.
 pub(super) fn runs_as_hook(plan: &PlanDocument, change: &Change) -> bool {
@@ -17,16 +18,32 @@ pub(super) fn runs_as_hook(plan: &PlanDocument, change: &Change) -> bool {
     if target.is_entry_point() && !target.is_flux() {
         return is_of_helm || is_of_argo_cd;
     }
-    // The committed output of `helm template` has the same labels, but Helm does not run it.
-    is_of_helm && release_label(change).is_some() && edits_release(plan)
+    is_of_helm && is_rendered_by_helm(plan, change)
 }
 
-fn edits_release(plan: &PlanDocument) -> bool {
+/// The committed output of `helm template` has the labels of a release too, but Helm does not run it.
+fn is_rendered_by_helm(plan: &PlanDocument, change: &Change) -> bool {
     let target = &plan.effect.target;
-    let is_of_chart =
-        |path: &str| ["templates/", "values", "Chart.yaml"].iter().any(|part| path.contains(part));
+    let Some(release) = release_label(change) else { return false };
+    let sources = &plan.proposal.sources;
+    let mut changes = plan.effect.changes.iter();
+    let edits_release =
+        changes.any(|other| release_name(other).is_some_and(|name| name == release));
+    let edits_only_chart = !sources.is_empty() && sources.iter().all(is_of_chart);
     target.is_text()
         && target.unrendered_folder().is_none()
-        && (plan.effect.changes.iter().any(|change| change.id.kind == "HelmRelease")
-            || plan.proposal.sources.iter().any(|edit| is_of_chart(&edit.path)))
+        && (edits_release || edits_only_chart)
+        && !sources.iter().any(|edit| removes_name(edit, &change.id.name))
+}
+
+fn is_of_chart(edit: &SourceEdit) -> bool {
+    ["templates/", "values", "Chart."].iter().any(|part| edit.path.contains(part))
+}
+
+/// Whether the edit removes a manifest that spells out this name, which a template hardly does.
+fn removes_name(edit: &SourceEdit, name: &str) -> bool {
+    let lines = edit.hunks().into_iter().flatten().flat_map(|hunk| hunk.lines);
+    let removed = lines.filter(|line| !line.is_new()).filter_map(SourceLine::visible);
+    let mut words = removed.flat_map(|line| line.split([' ', '"', '\'', ',', '}', '\r', '\n']));
+    words.any(|word| word == name)
 }

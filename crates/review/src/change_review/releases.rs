@@ -53,7 +53,7 @@ pub(super) fn release_label(change: &Change) -> Option<&str> {
 }
 
 /// The name that Flux or Argo CD gives to Helm.
-fn release_name(change: &Change) -> Option<String> {
+pub(super) fn release_name(change: &Change) -> Option<String> {
     let object = latest(change);
     let name = &change.id.name;
     let (chosen, prefix) = match change.id.kind.as_str() {

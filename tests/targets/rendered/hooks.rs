@@ -1,0 +1,65 @@
+//! Helm and Argo CD never prune a hook, but Flux prunes a committed manifest that looks like one.
+
+use super::diff::{FLUX, without_project};
+use super::nothing_invented::{CHART, application, review};
+use crate::team::requests::team::config_map;
+
+const JOB: &str = "apiVersion: batch/v1\nkind: Job\n\
+    metadata: {name: migrate-one, annotations: {argocd.argoproj.io/hook: Sync}}\n\
+    spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: 'a:1'}]}}}\n";
+
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease
+metadata: {name: web, namespace: shop}
+spec:
+  interval: 1h
+  chart: {spec: {chart: ./chart, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}
+  values: {migrates: true}\n";
+
+/// A hook as `helm template` prints it for this release.
+fn helm_hook(release: &str) -> String {
+    let labels = format!("metadata: {{labels: {{release: {release}, heritage: Helm}}, ");
+    JOB.replace("argocd.argoproj.io/hook: Sync", "helm.sh/hook: pre-upgrade")
+        .replace("metadata: {", &labels)
+}
+
+#[test]
+fn a_hook_that_goes_or_gets_another_name_destroys_nothing() {
+    for (edit, said) in [
+        ("rm app/job.yaml", "Stops running Job shop/migrate-one"),
+        ("sed -i s/migrate-one/migrate-two/ app/job.yaml", "Plan: 1 to add."),
+    ] {
+        let team = without_project(&[
+            ("root/app.yaml", &application("path: app")),
+            ("app/a.yaml", &config_map("a")),
+            ("app/job.yaml", JOB),
+        ]);
+        let text = review(&team, edit);
+        assert!(text.contains(said), "{text}");
+        assert!(!text.contains("to destroy") && !text.contains("work in flight"), "{text}");
+    }
+}
+
+#[test]
+fn beside_a_release_only_the_hook_of_its_chart_is_not_deleted() {
+    let template = format!("{{{{ if .Values.migrates }}}}\n{}{{{{ end }}}}\n", helm_hook("web"));
+    let committed = |release: &str| helm_hook(release).replace("migrate-one", "committed");
+    let edit_release = "sed -i s/1h/2h/ app/release.yaml";
+    for (release, edit, is_deleted) in [
+        ("web", "sed -i s/true/false/ app/release.yaml".to_owned(), false),
+        ("web", "rm app/templates/job.yaml; sed -i /job/d app/kustomization.yaml".to_owned(), true),
+        ("web", format!("echo > app/templates/job.yaml; {edit_release}"), true),
+        ("other", format!("sed -i /job/d app/kustomization.yaml; {edit_release}"), true),
+    ] {
+        let team = without_project(&[
+            ("cluster/app.yaml", FLUX),
+            ("app/kustomization.yaml", "resources:\n- release.yaml\n- templates/job.yaml\n"),
+            ("app/release.yaml", RELEASE),
+            ("app/templates/job.yaml", &committed(release)),
+            ("chart/Chart.yaml", CHART),
+            ("chart/templates/job.yaml", &template),
+        ]);
+        let text = review(&team, &edit);
+        assert_eq!(text.contains("1 to destroy"), is_deleted, "{edit}\n{text}");
+        assert_eq!(text.contains("deletes no run of it"), !is_deleted, "{edit}\n{text}");
+    }
+}
