@@ -3,6 +3,7 @@
 use clap::{ArgGroup, Args, Subcommand};
 use countersign_commands::rules::protected_rules;
 use countersign_commands::session::keys;
+use countersign_commands::standing::obstacle::Obstacle;
 use countersign_commands::standing::{manage, sources};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label, Pointer, ResourceId};
@@ -175,14 +176,16 @@ pub(super) fn run(
         }
     };
     let standing = manage::open(name, trusted, &session.workflow())?;
+    let protected = protected_rules::current(&mut session.workflow());
+    let obstacle = Obstacle::find(&standing, trusted, protected.as_ref(), session.now());
     if session.json() {
-        session.print_json(&to_json(&standing, trusted, session.now()));
+        session.print_json(&to_json(&standing, obstacle.as_ref()));
         return Ok(Code::Ok);
     }
     if !matches!(command, StandingCommand::Sign { .. }) {
         session.print(&manage::describe(&standing));
     }
-    session.print(&state(&standing, trusted, session.now()));
+    session.print(&state(&standing, obstacle.as_ref(), session.now()));
     session.note(&format!(
         "Next: commit {FOLDER}/{name}. It counts once it is on the protected branch."
     ));
@@ -250,25 +253,9 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
     for folder in manage::list(&session.workflow())? {
         match Standing::open(&folder, trusted, now) {
             Ok(standing) => {
-                let mut text = manage::describe(&standing) + &state(&standing, trusted, now);
-                let mut document = to_json(&standing, trusted, now);
-                if standing.check(trusted, &[], now).is_ok() {
-                    match why_not_on(protected.as_ref().unwrap_or(trusted), &standing, now) {
-                        None => text.push_str("In force.\n"),
-                        Some(reason) => {
-                            text.push_str(&format!(
-                                "Not in force: {}\n",
-                                Untrusted::prose(&reason)
-                            ));
-                            if let Some(members) = document.as_object_mut() {
-                                members.insert("inForce".to_owned(), false.into());
-                                members.insert("because".to_owned(), reason.into());
-                            }
-                        }
-                    }
-                }
-                texts.push(text);
-                documents.push(document);
+                let obstacle = Obstacle::find(&standing, trusted, protected.as_ref(), now);
+                texts.push(manage::describe(&standing) + &state(&standing, obstacle.as_ref(), now));
+                documents.push(to_json(&standing, obstacle.as_ref()));
             }
             Err(error) => {
                 let name = shell_quote(&folder.name);
@@ -289,34 +276,22 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
     Ok(Code::Ok)
 }
 
-/// Why a rule of the checkout is not in force on the protected branch; `None` if it is.
-fn why_not_on(protected: &Trusted, standing: &Standing, now: Instant) -> Option<String> {
-    let folder =
-        protected.standing.iter().find(|folder| folder.name == standing.terms.name.as_str());
-    let merged = folder.and_then(|folder| Standing::open(folder, protected, now).ok());
-    let Some(merged) = merged.filter(|merged| merged.signed.digest == standing.signed.digest)
-    else {
-        return Some(
-            "the protected branch does not have it; merge it, or run `git fetch`".to_owned(),
-        );
-    };
-    merged.check(protected, &[], now).err().map(|error| format!("on the protected branch, {error}"))
-}
-
 /// Who has signed, and whether that is enough.
-fn state(standing: &Standing, trusted: &Trusted, now: Instant) -> String {
+fn state(standing: &Standing, obstacle: Option<&Obstacle>, now: Instant) -> String {
     let signers: Vec<String> = standing.signed.signers().iter().map(Label::to_string).collect();
     let signers = if signers.is_empty() { "nobody".to_owned() } else { signers.join(", ") };
     let mut text = format!("Signed by {signers}.\n");
     for (file, error) in &standing.signed.ignored {
         text.push_str(&format!("Not counted: {}\n", Untrusted::prose(format!("{file}: {error}"))));
     }
-    text + &match standing.check(trusted, &[], now) {
-        Ok(_) => format!(
-            "It has all signatures, and ends in {} days.\n",
-            standing.terms.expires_at.seconds_since(now) / 86_400
+    let days = standing.terms.expires_at.seconds_since(now) / 86_400;
+    text + &match obstacle {
+        None => format!("In force for {days} more days.\n"),
+        Some(Obstacle::InCheckout(error)) => not_in_force(error, standing.terms.name.as_str()),
+        Some(obstacle @ (Obstacle::NotMerged | Obstacle::OnProtectedBranch(_))) => format!(
+            "It has all signatures, and ends in {days} days.\nNot in force: {}\n",
+            Untrusted::prose(obstacle.to_string())
         ),
-        Err(error) => not_in_force(&error, standing.terms.name.as_str()),
     }
 }
 
@@ -328,8 +303,8 @@ fn not_in_force(error: &StandingError, name: &str) -> String {
     )
 }
 
-fn to_json(standing: &Standing, trusted: &Trusted, now: Instant) -> Value {
-    let because = standing.check(trusted, &[], now).err().map(|error| error.to_string());
+fn to_json(standing: &Standing, obstacle: Option<&Obstacle>) -> Value {
+    let because = obstacle.map(Obstacle::to_string);
     json!({
         "name": standing.terms.name, "digest": standing.signed.digest, "terms": standing.terms,
         "signers": standing.signed.signers(), "inForce": because.is_none(), "because": because,
