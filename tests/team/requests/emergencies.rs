@@ -163,3 +163,30 @@ fn allowing_emergencies_is_a_rule_change() {
     // Earlier releases can read a file without any.
     office.ok("cs trust emergency staging --off; ! grep emergencies trust.json");
 }
+
+#[test]
+fn a_needless_emergency_approval_is_no_approval_in_the_audit() {
+    let office = Office::new("", &[], "");
+    office.ok("bump manifests 2; cs plan; alone carol; approve bob; check; land");
+    assert_eq!(office.kinds(""), "approved");
+    let row = office.rows("--since start").remove(0);
+    assert_eq!((&row["approvers"], &row["reason"]), (&json!(["bob"]), &json!("")));
+}
+
+#[test]
+fn a_denied_emergency_points_to_the_usual_approvers() {
+    let office = Office::new("", &[], "");
+    office.says("drop_claim; alone carol", 10, "they approve without --emergency");
+}
+
+#[test]
+fn the_hint_for_the_review_works_where_records_are_in_refs() {
+    let office =
+        Office::new("", &[], r#"printf '[requests]\nrecords = "ref"\n' >> countersign.toml"#);
+    office.ok("bump manifests 2; check || true; git clean -qfd; digests=$(grep -oE '[0-9a-f]{64}' ../comment | paste -sd,)
+        cs approve --pr one --emergency --reason down --key ../carol --digest $digests; check");
+    let digest = office.ok("land > ../landed; git clean -qfd; grep -oE 'ledger restore [0-9a-f]+' ../landed | head -n 1");
+    let restore = digest.lines().find(|line| line.starts_with("ledger restore")).unwrap();
+    office.says(&format!("branch review; cs {restore}; {}", review("bob")), 0, "Reviewed by bob");
+    assert!(!office.ok("check; land; git clean -qfd; cs status").contains("EMERGENCY"));
+}

@@ -91,6 +91,11 @@ fn an_emergency_passes_also_beside_the_whole_quorum() {
     office.ok("land");
     assert_eq!(office.json("cs log")[0]["receipt"]["basis"]["emergency"]["signer"], "carol");
     assert_eq!(office.kinds(""), "emergency");
+
+    // Its review applies nothing, so the freeze does not concern it.
+    let review = "branch two; cs approve plans/one-manifests --key ../bob --digest $(digest plans/one-manifests/plan.json)";
+    let said = office.says(review, 0, "Reviewed by bob");
+    assert!(!said.contains("frozen"), "{said}");
 }
 
 #[test]

@@ -317,7 +317,7 @@ fn names_that_are_not_unicode_are_told_apart() {
         r"echo evil > $'a\xfe'; save; git worktree add -q --detach ../trusted main
         cs verify --request --trusted ../trusted",
         11,
-        "1 file of the pull request is not covered",
+        "1 changed file is not covered",
     );
 }
 
@@ -331,15 +331,11 @@ fn the_check_counts_each_file_once_and_calls_no_object_a_file() {
     let team = Team::new(staging, &overlay);
     rewrite_rules(&team, "cs trust quorum staging --require approver=1");
     team.write("deploy.sh", "true\n");
-    let said = team.says("check", 11, "1 file of the pull request is not covered");
+    let said = team.says("check", 11, "1 changed file is not covered");
     assert_eq!(said.matches("Caused by: deploy.sh: ").count(), 1, "{said}");
     team.ok("branch two; sed -i s/one/two/ overlay/b.yaml");
     team.write("../event.json", "{}");
-    let said = team.says(
-        "GITHUB_EVENT_PATH=../event.json check",
-        11,
-        "1 change of the pull request is not covered",
-    );
+    let said = team.says("GITHUB_EVENT_PATH=../event.json check", 11, "1 change is not covered");
     let annotation =
         "::error title=Countersign::ConfigMap shop/b rendered for staging/overlay: plan";
     assert!(said.contains(annotation) && !said.contains("file=ConfigMap"), "{said}");
@@ -352,7 +348,7 @@ fn the_plans_of_another_project_need_no_signature() {
     team.says("check", 0, "may be merged");
     team.write("sibling/plans/one/approvals/a.json", &config_map("a"));
     team.write("no-project/plans/one/plan.json", "{}");
-    let said = team.says("check", 11, "2 files of the pull request");
+    let said = team.says("check", 11, "2 changed files are");
     assert!(!said.contains("sibling/plans/one/plan.json"), "{said}");
 }
 

@@ -94,6 +94,7 @@ fn warn_of_limits(reviewed: &PlanUnderReview<'_>, session: &mut Session<'_>) {
     if let Some(emergency) = &reviewed.applied_in {
         let (signer, reason) = (&emergency.signer, Untrusted::value(&emergency.reason));
         session.warn(&format!("This plan was applied in an emergency, which {signer} approved alone: {reason}. Your signature is the follow-up approval, and applies nothing."));
+        return;
     }
     if let Some(frozen) = reviewed.examined.refusals().iter().find(|refusal| refusal.is_freeze()) {
         session.warn(&freeze_notice(frozen));

@@ -37,7 +37,11 @@ pub(super) fn choose_purpose(
         (None, true) => {
             let mut refusals = reviewed.examined.refusals().iter();
             if let Some(denied) = refusals.find(|one| matches!(one, Refusal::Denied(_))) {
-                return Err(refused(denied).because("an emergency accepts no denial"));
+                // `ensure_approvable` has refused the denials that nobody can accept.
+                return Err(refused(denied)
+                    .because("an emergency accepts no denial")
+                    .without_hints()
+                    .hint("take out what the policies deny, or let the usual approvers accept it: they approve without --emergency"));
             }
             let latest = approval.approved_at.plus_seconds(EMERGENCY_SECONDS);
             approval.expires_at = approval.expires_at.min(latest);

@@ -147,14 +147,22 @@ impl Row {
             let reason = [vec![refusal.to_string()], refusal.details()].concat().join("; ");
             return Self { kind: Kind::Uncovered, reason, ..self };
         }
-        self.approvers = checks.spendable().map(|said| said.principal.clone()).collect();
-        self.accepted = checks.acceptance();
-        let reasons =
-            checks.spendable().map(|said| said.reason.as_str()).filter(|text| !text.is_empty());
-        self.reason = reasons.collect::<Vec<_>>().join("; ");
         // Only the apply has seen what the policies asked for.
         let recorded = run.iter().find_map(|one| one.receipt.basis.as_ref());
-        match recorded.filter(|basis| matches!(basis, Basis::Emergency(_))).or(checks.basis()) {
+        let basis =
+            recorded.filter(|basis| matches!(basis, Basis::Emergency(_))).or(checks.basis());
+        // An emergency approval that was not needed is spent too, but has approved nothing.
+        let approvals = if matches!(basis, Some(Basis::Emergency(_))) {
+            Vec::from_iter(checks.spendable())
+        } else {
+            Vec::from_iter(checks.ordinary_approvals())
+        };
+        self.approvers = approvals.iter().map(|said| said.principal.clone()).collect();
+        self.accepted = checks.acceptance();
+        let reasons =
+            approvals.iter().map(|said| said.reason.as_str()).filter(|text| !text.is_empty());
+        self.reason = reasons.collect::<Vec<_>>().join("; ");
+        match basis {
             None if effect.target.is_rules() => Self { kind: Kind::RuleChange, ..self },
             None => Self { kind: Kind::Approved, ..self },
             Some(Basis::Standing(used)) => {

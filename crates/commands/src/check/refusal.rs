@@ -171,12 +171,12 @@ impl PullRequestCheck {
     fn explain_uncovered(&self) -> WorkflowError {
         let (coverage, plan_errors) = (self.found.judgement.coverage(), self.plan_errors());
         let are_files = coverage.uncovered.iter().all(|one| self.changed_file(one).is_some());
-        let noun = if are_files { "file" } else { "change" };
+        let noun = if are_files { "changed file" } else { "change" };
         // A file is listed once for each environment that has to approve it.
         let paths: BTreeSet<&str> = coverage.uncovered.iter().map(|one| &*one.path).collect();
         let files = match paths.len() {
-            1 => format!("1 {noun} of the pull request is"),
-            count => format!("{count} {noun}s of the pull request are"),
+            1 => format!("1 {noun} is"),
+            count => format!("{count} {noun}s are"),
         };
         let unplanned = coverage.uncovered.iter().find(|file| !file.planned);
         let is_frozen = plan_errors.first().is_some_and(|(_, error)| error.code() == Code::Frozen);

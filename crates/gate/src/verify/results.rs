@@ -180,6 +180,11 @@ impl OfflineChecks {
         self.emergency_signers.contains(person)
     }
 
+    /// The valid approvals, without those of people who have signed an emergency.
+    pub fn ordinary_approvals(&self) -> impl Iterator<Item = &Approval> {
+        valid_approvals(&self.approvals).filter(|said| said.decision == Decision::Approve)
+    }
+
     /// The approvals that an apply would spend.
     pub fn spendable(&self) -> impl Iterator<Item = &Approval> {
         let valid = valid_approvals(&self.approvals).chain(&self.exceptions);
