@@ -7,7 +7,7 @@ use countersign_manifest::document::effect::Step;
 use super::aliases::{ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, POSSIBLE};
 use super::old_ingress::in_current_form;
 use super::rule_context::{FactIndex, Findings, RuleContext};
-use super::{ObjectDiff, by_data, rules};
+use super::{ObjectDiff, evaluate_instead, rules};
 use crate::objects::assessment::ChangeView;
 use crate::rules::quote;
 
@@ -58,9 +58,5 @@ fn evaluate_as_update<'a>(
     let difference = Arc::new(ObjectDiff::between(new.resource, &before, new.after));
     let update =
         ChangeView { actions: &[Step::Update], before: &before, difference, ..new.clone() };
-    let context = RuleContext::new(&update, index);
-    let mut findings = Findings::default();
-    by_data::classify(&context, &mut findings);
-    rules::run(&context, &mut findings);
-    findings
+    evaluate_instead(&update, index)
 }

@@ -141,11 +141,16 @@ fn evaluate_as_deletion<'a>(
     let (after, difference) = (&NULL, Arc::default());
     let case =
         ChangeView { actions: &[Step::Delete], before, after, difference, ..context.case.clone() };
-    let mut inner = Findings::default();
-    let context = RuleContext::new(&case, index);
-    by_data::classify(&context, &mut inner);
-    rules::run(&context, &mut inner);
-    out.merge(inner, certainty);
+    out.merge(evaluate_instead(&case, index), certainty);
+}
+
+/// The findings for a change that the plan does not have, but that one of its changes amounts to.
+fn evaluate_instead<'a>(case: &ChangeView<'a>, index: &'a FactIndex<'a>) -> Findings {
+    let context = RuleContext::new(case, index);
+    let mut findings = Findings::default();
+    by_data::classify(&context, &mut findings);
+    rules::run(&context, &mut findings);
+    findings
 }
 
 /// Adds the findings for the replacement that changing the immutable `path` would require.
@@ -156,10 +161,7 @@ fn evaluate_as_replacement<'a>(
     out: &mut Findings,
 ) {
     let case = ChangeView { actions: &[Step::Delete, Step::Create], ..context.case.clone() };
-    let context = RuleContext::new(&case, index);
-    let mut inner = Findings::default();
-    by_data::classify(&context, &mut inner);
-    rules::run(&context, &mut inner);
+    let inner = evaluate_instead(&case, index);
     if let Some((class, certainty)) = inner.worst() {
         let rule = format!("{}.immutable", context.kind().to_ascii_lowercase());
         out.add_at(path, class, certainty, &rule, "cannot be changed in place");
