@@ -2,7 +2,7 @@
 
 use super::diff::{CLAIM, with_programs, without_project};
 use super::nothing_invented::{CHART, WEB, application, review};
-use crate::team::requests::team::config_map;
+use crate::team::requests::team::{Team, config_map};
 
 #[test]
 fn a_new_object_without_a_name_will_not_apply() {
@@ -325,4 +325,37 @@ fn a_subject_without_a_namespace_gets_none_that_is_only_assumed() {
     );
     let text = review(&team, "true");
     assert!(text.contains("gives ServiceAccount web the role"), "{text}");
+}
+
+#[test]
+fn the_values_of_a_release_name_secrets_of_its_target_namespace() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease
+metadata: {name: web, namespace: flux-system}
+spec: {interval: 1h, targetNamespace: shop, chartRef: {kind: OCIRepository, name: web}, values: {}}\n";
+    for (namespace, is_missing) in [("shop", false), ("flux-system", true)] {
+        let secret = format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: login, namespace: {namespace}}}\n"
+        );
+        let team = without_project(&[
+            ("clusters/prod/app.yaml", super::diff::FLUX),
+            ("app/release.yaml", release),
+            ("app/secret.yaml", &secret),
+        ]);
+        let text = review(
+            &team,
+            "sed -i 's/values: {}/values: {existingSecret: login}/' app/release.yaml",
+        );
+        assert_eq!(text.contains("missing_reference"), is_missing, "{text}");
+        assert_eq!(text.contains("Secret shop/login"), is_missing, "{text}");
+    }
+}
+
+#[test]
+fn a_change_that_cannot_be_planned_is_not_said_to_pass() {
+    let team = Team::new("", &[]);
+    let secret =
+        "apiVersion: v1\nkind: Secret\nmetadata: {name: a, namespace: shop}\nstringData: {a: b}\n";
+    team.write("manifests/secret.yaml", secret);
+    let text = team.says("cs diff --fail-on deny", 10, "it cannot be planned");
+    assert!(!text.contains("Policies pass"), "{text}");
 }

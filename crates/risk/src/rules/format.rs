@@ -251,6 +251,8 @@ pub struct Reference {
     /// Each of these is appended to the name.
     #[serde(default)]
     pub suffixes: Vec<String>,
+    /// The field with the object's namespace. Default: that of the resource.
+    pub namespace: Option<FieldPattern>,
     /// The field with the host name of a Service, if the name is unique only within that Service.
     pub host: Option<FieldPattern>,
     /// Does not apply if any of these holds.

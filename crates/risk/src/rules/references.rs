@@ -33,6 +33,8 @@ pub(crate) fn service_of<'a>(host: &'a str, namespace: &'a str) -> Option<(&'a s
 impl Reference {
     /// The objects that `object`, which is in `namespace`, names.
     pub(crate) fn resolve(&self, object: &Value, namespace: &str) -> Vec<Named> {
+        let chosen = self.namespace.as_ref().and_then(|path| path.texts(object).pop());
+        let namespace = chosen.filter(|chosen| !chosen.is_empty()).unwrap_or(namespace);
         let fields = self.paths.iter().flat_map(|path| path.find(object));
         fields.filter_map(|field| self.resolve_field(field, object, namespace)).collect()
     }
