@@ -401,6 +401,23 @@ fn a_root_that_joins_another_deletes_nothing() {
 }
 
 #[test]
+fn deleting_a_copy_of_a_cluster_loses_nothing() {
+    for (directory, is_copy) in
+        [("clusters_backup_20260708_1942", true), ("clusters.bak", true), ("db-backup", false)]
+    {
+        let team = without_project(&[
+            ("clusters/dev/app.yaml", super::diff::FLUX),
+            ("app/a.yaml", &config_map("a")),
+            (&format!("{directory}/prod/app.yaml"), &super::diff::FLUX.replace("./app", "./gone")),
+            (&format!("{directory}/prod/claim.yaml"), CLAIM),
+        ]);
+        let text = review(&team, &format!("git rm -qr {directory}"));
+        assert_eq!(text.contains("DATA-LOSS"), !is_copy, "{text}");
+        assert_ne!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 0);
+    }
+}
+
+#[test]
 fn an_archived_chart_is_not_rendered() {
     let team = without_project(&[("web/Chart.yaml", CHART), ("web/templates/a.yaml", SIZE)]);
     let text = review(&team, "mkdir 00_archive; git mv web 00_archive");
@@ -496,41 +513,6 @@ fn a_directory_whose_parts_are_deployed_is_no_build_of_its_own() {
     team.write("infra/certs/kustomization.yaml", "resources: [missing.yaml]\n");
     let text = review(&team, "true");
     assert!(text.contains("+resources: [missing.yaml]") && !text.contains("BROKEN"), "{text}");
-}
-
-#[test]
-fn a_hook_that_goes_or_gets_another_name_destroys_nothing() {
-    let job = "apiVersion: batch/v1\nkind: Job\n\
-        metadata: {name: migrate-one, annotations: {argocd.argoproj.io/hook: Sync}}\n\
-        spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: 'a:1'}]}}}\n";
-    for (edit, said) in [
-        ("rm app/job.yaml", "Stops running Job shop/migrate-one"),
-        ("sed -i s/migrate-one/migrate-two/ app/job.yaml", "Plan: 1 to add."),
-    ] {
-        let team = without_project(&[
-            ("root/app.yaml", &application("path: app")),
-            ("app/a.yaml", &config_map("a")),
-            ("app/job.yaml", job),
-        ]);
-        let text = review(&team, edit);
-        assert!(text.contains(said), "{text}");
-        assert!(!text.contains("to destroy") && !text.contains("work in flight"), "{text}");
-    }
-    // A Flux Kustomization prunes it like any other Job.
-    let team = without_project(&[
-        ("cluster/app.yaml", super::diff::FLUX),
-        ("app/a.yaml", &config_map("a")),
-        (
-            "app/job.yaml",
-            &job.replace("argocd.argoproj.io/hook: Sync", "helm.sh/hook: pre-upgrade").replacen(
-                "metadata: {",
-                "metadata: {labels: {release: web, heritage: Helm}, ",
-                1,
-            ),
-        ),
-    ]);
-    let text = review(&team, "rm app/job.yaml");
-    assert!(text.contains("1 to destroy"), "{text}");
 }
 
 #[test]

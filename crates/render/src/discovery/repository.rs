@@ -186,16 +186,28 @@ fn list_folder(folder: &Folder, prefix: &str, depth: usize) -> BTreeSet<String> 
     paths
 }
 
-/// Whether the first directory of a path has a name like `_archive` or `00-obsolete`. Further down, that may
-/// be the name of an application.
+const ARCHIVES: [&str; 7] =
+    ["archive", "archived", "deprecated", "disabled", "obsolete", "retired", "unused"];
+
+/// Whether the first directory of a path has a name like `_archive`, `00-obsolete` or `apps.bak`. Further
+/// down, that may be the name of an application.
 pub fn is_retired(path: &str) -> bool {
     path.split('/').next().is_some_and(is_name_of_archive)
 }
 
 pub(crate) fn is_name_of_archive(directory: &str) -> bool {
+    let directory = directory.to_ascii_lowercase();
     let name = directory.trim_start_matches(|letter: char| !letter.is_alphabetic());
-    matches!(
-        name.to_ascii_lowercase().as_str(),
-        "archive" | "archived" | "deprecated" | "disabled" | "obsolete" | "retired" | "unused"
-    )
+    ARCHIVES.contains(&name) || is_name_of_copy(name)
+}
+
+/// `clusters.bak` or `clusters_backup_2026-07-08`. Without a date, `db-backup` may be an application.
+fn is_name_of_copy(name: &str) -> bool {
+    const MIN_DATE_DIGITS: usize = 6;
+    let words = name.trim_end_matches(|letter: char| !letter.is_alphabetic());
+    let last_word = words.rsplit(|letter: char| !letter.is_alphabetic()).next().unwrap_or_default();
+    let end = name.strip_prefix(words).unwrap_or_default();
+    let has_date = end.chars().filter(char::is_ascii_digit).count() >= MIN_DATE_DIGITS;
+    let says_copy = ["backup", "copy", "old"].contains(&last_word) || ARCHIVES.contains(&last_word);
+    last_word == "bak" || (says_copy && has_date)
 }
