@@ -136,7 +136,11 @@ pub(super) fn assess(change: &ChangeView<'_>) -> Option<Assessment> {
     Some(match Record::of(&change.id)? {
         Record::UnknownEffect => assess_unknown_effect(change),
         Record::Ownership => {
-            certain("gitops.left-behind", "the object stays in the cluster, unmanaged")
+            // Another application may have it too, in a part that was not read.
+            certain(
+                "gitops.left-behind",
+                "the object stays in the cluster, but leaves its application",
+            )
         }
         Record::BuildInputs => {
             let says = "the result also depends on the cluster";

@@ -38,6 +38,13 @@ pub(super) struct Comment {
     is_existing: bool,
 }
 
+/// Whether `#` begins a comment in a file. In Markdown it begins a heading, and in CSS a selector.
+pub(super) fn has_hash_comments(path: &str) -> bool {
+    const OTHERS: [&str; 9] = ["md", "markdown", "txt", "rst", "html", "css", "js", "json", "xml"];
+    let extension = path.rsplit_once('.').map_or("", |(_, extension)| extension);
+    !OTHERS.iter().any(|other| other.eq_ignore_ascii_case(extension))
+}
+
 /// The unchanged comments above or beside a value that is replaced, such as `# Do not upgrade`.
 pub(super) fn existing_comments(lines: &[DiffLine]) -> Vec<Comment> {
     let mut comments = Vec::new();
@@ -162,7 +169,8 @@ pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<Commen
 fn place_of(code: &str) -> Option<String> {
     let code = code.trim_start_matches("- ").trim_end_matches(':');
     let key = code.split(": ").next().filter(|key| !matches!(*key, "" | "---" | "apiVersion"))?;
-    [code, key].into_iter().find(|place| place.len() <= MAX_PLACE_BYTES).map(str::to_owned)
+    let is_readable = |place: &&str| place.len() <= MAX_PLACE_BYTES && !place.contains("(hidden");
+    [code, key].into_iter().find(is_readable).map(str::to_owned)
 }
 
 pub(super) fn comment_in(line: &str) -> Option<&str> {

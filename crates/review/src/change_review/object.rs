@@ -269,7 +269,7 @@ pub(crate) fn effects(assessment: &Assessment, shown: &[Part]) -> Vec<Line> {
         let Some(reason) = alike.first() else { continue };
         // A rule that holds for several fields says so once, and the row lists the fields.
         let has_several_fields = alike.iter().any(|other| other.says != reason.says);
-        let says = if has_several_fields {
+        let says = if has_several_fields || repeats_long_values(reason, shown) {
             without_field(reason)
         } else {
             without_revisions(reason, shown)
@@ -293,6 +293,14 @@ fn without_field(reason: &Reason) -> &str {
     parts
         .filter(|(_, cause)| cause.contains(": ") && !reason.path.as_str().is_empty())
         .map_or(&reason.says, |(says, _)| says)
+}
+
+/// Whether the explanation of a rule ends with long values that a field shows anyway.
+fn repeats_long_values(reason: &Reason, shown: &[Part]) -> bool {
+    const MAX_REPEATED_BYTES: usize = 80;
+    let mut fields = shown.iter().filter_map(Part::field);
+    reason.says.len() - without_field(reason).len() > MAX_REPEATED_BYTES
+        && fields.any(|field| field.touches(std::slice::from_ref(&reason.path)))
 }
 
 /// The explanation of a rule, without the two versions of a chart or source that a field shows anyway.

@@ -417,3 +417,14 @@ fn a_line_that_moves_is_not_shown_as_removed() {
     let [text, _] = print(&plans, ChangeContext::default());
     assert_eq!(text.contains("-cordon"), text.contains("+cordon"), "{text}");
 }
+
+#[test]
+fn a_heading_of_markdown_is_no_comment() {
+    for (path, is_comment) in [("values.yaml", true), ("README.md", false)] {
+        let edits = [edit(path, "size: small\n", "# More room\nsize: large\n")];
+        let sized = |size: &str| json!({"data": {"size": size}});
+        let plan = plan("prod", &[update("/ConfigMap/shop/web", sized("small"), sized("large"))]);
+        let [text, _] = print(&with_edits(plan, &edits), ChangeContext::default());
+        assert_eq!(text.contains("Comment in"), is_comment, "{text}");
+    }
+}
