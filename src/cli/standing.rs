@@ -185,7 +185,7 @@ pub(super) fn run(
     if !matches!(command, StandingCommand::Sign { .. }) {
         session.print(&manage::describe(&standing));
     }
-    session.print(&state(&standing, obstacle.as_ref(), session.now()));
+    session.print(&state(&standing, obstacle.as_ref(), protected.is_some(), session.now()));
     session.note(&format!(
         "Next: commit {FOLDER}/{name}. It counts once it is on the protected branch."
     ));
@@ -254,7 +254,8 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
         match Standing::open(&folder, trusted, now) {
             Ok(standing) => {
                 let obstacle = Obstacle::find(&standing, trusted, protected.as_ref(), now);
-                texts.push(manage::describe(&standing) + &state(&standing, obstacle.as_ref(), now));
+                let state = state(&standing, obstacle.as_ref(), protected.is_some(), now);
+                texts.push(manage::describe(&standing) + &state);
                 documents.push(to_json(&standing, obstacle.as_ref()));
             }
             Err(error) => {
@@ -277,7 +278,12 @@ fn list(trusted: &Trusted, session: &mut Session<'_, '_>) -> Result<Code, Workfl
 }
 
 /// Who has signed, and whether that is enough.
-fn state(standing: &Standing, obstacle: Option<&Obstacle>, now: Instant) -> String {
+fn state(
+    standing: &Standing,
+    obstacle: Option<&Obstacle>,
+    knows_protected_branch: bool,
+    now: Instant,
+) -> String {
     let signers: Vec<String> = standing.signed.signers().iter().map(Label::to_string).collect();
     let signers = if signers.is_empty() { "nobody".to_owned() } else { signers.join(", ") };
     let mut text = format!("Signed by {signers}.\n");
@@ -285,13 +291,14 @@ fn state(standing: &Standing, obstacle: Option<&Obstacle>, now: Instant) -> Stri
         text.push_str(&format!("Not counted: {}\n", Untrusted::prose(format!("{file}: {error}"))));
     }
     let days = standing.terms.expires_at.seconds_since(now) / 86_400;
+    let is_signed = format!("It has all signatures, and ends in {days} days.\n");
     text + &match obstacle {
-        None => format!("In force for {days} more days.\n"),
+        None if knows_protected_branch => is_signed + "In force.\n",
+        None => is_signed,
         Some(Obstacle::InCheckout(error)) => not_in_force(error, standing.terms.name.as_str()),
-        Some(obstacle @ (Obstacle::NotMerged | Obstacle::OnProtectedBranch(_))) => format!(
-            "It has all signatures, and ends in {days} days.\nNot in force: {}\n",
-            Untrusted::prose(obstacle.to_string())
-        ),
+        Some(obstacle @ (Obstacle::NotMerged | Obstacle::OnProtectedBranch(_))) => {
+            format!("{is_signed}Not in force: {}\n", Untrusted::prose(obstacle.to_string()))
+        }
     }
 }
 

@@ -48,6 +48,7 @@ fn beside_a_release_only_the_hook_of_its_chart_is_not_deleted() {
         ("web", "sed -i s/true/false/ app/release.yaml".to_owned(), false),
         ("web", "rm app/templates/job.yaml; sed -i /job/d app/kustomization.yaml".to_owned(), true),
         ("web", format!("echo > app/templates/job.yaml; {edit_release}"), true),
+        ("web", format!("sed -i /job/d app/kustomization.yaml; {edit_release}"), true),
         ("other", format!("sed -i /job/d app/kustomization.yaml; {edit_release}"), true),
     ] {
         let team = without_project(&[

@@ -402,9 +402,12 @@ fn a_root_that_joins_another_deletes_nothing() {
 
 #[test]
 fn deleting_a_copy_of_a_cluster_loses_nothing() {
-    for (directory, is_copy) in
-        [("clusters_backup_20260708_1942", true), ("clusters.bak", true), ("db-backup", false)]
-    {
+    for (directory, is_copy) in [
+        ("clusters_backup_20260708_1942", true),
+        ("clusters.bak", true),
+        ("db-bak", false),
+        ("aws-backup-202607081942", false),
+    ] {
         let team = without_project(&[
             ("clusters/dev/app.yaml", super::diff::FLUX),
             ("app/a.yaml", &config_map("a")),

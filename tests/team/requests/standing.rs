@@ -143,7 +143,7 @@ fn it_is_proposed_signed_renewed_and_revoked() {
         "Not in force: the protected branch does not",
     );
     assert_eq!(office.json("cs standing list")[0]["inForce"], false);
-    office.says("check; land; cs standing list", 0, "In force for");
+    office.says("check; land; cs standing list", 0, "In force.");
     office.ok("branch three; bump staging 2; check; land");
     assert_eq!(office.json("cs standing list")[0]["signers"], json!(["bob", "carol"]));
     office.says(

@@ -203,11 +203,18 @@ pub(crate) fn is_name_of_archive(directory: &str) -> bool {
 
 /// `clusters.bak` or `clusters_backup_2026-07-08`. Without a date, `db-backup` may be an application.
 fn is_name_of_copy(name: &str) -> bool {
-    const MIN_DATE_DIGITS: usize = 6;
     let words = name.trim_end_matches(|letter: char| !letter.is_alphabetic());
     let last_word = words.rsplit(|letter: char| !letter.is_alphabetic()).next().unwrap_or_default();
     let end = name.strip_prefix(words).unwrap_or_default();
-    let has_date = end.chars().filter(char::is_ascii_digit).count() >= MIN_DATE_DIGITS;
-    let says_copy = ["backup", "copy", "old"].contains(&last_word) || ARCHIVES.contains(&last_word);
-    last_word == "bak" || (says_copy && has_date)
+    let says_copy =
+        ["backup", "bak", "copy", "old"].contains(&last_word) || ARCHIVES.contains(&last_word);
+    name.ends_with(".bak") || (says_copy && starts_with_date(end))
+}
+
+/// `_20260708_1942` or `-2026-07-08`, but not the number of an account.
+fn starts_with_date(text: &str) -> bool {
+    let numbers = text.split(|letter: char| !letter.is_ascii_digit());
+    let lengths = Vec::from_iter(numbers.map(str::len).filter(|length| *length > 0));
+    text.trim_start_matches(['-', '_', '.']).starts_with("20")
+        && matches!(lengths.as_slice(), [8 | 14, ..] | [4, 2, 2, ..])
 }

@@ -39,7 +39,7 @@ pub(super) struct Comment {
 }
 
 /// Whether `#` begins a comment in a file. In Markdown it begins a heading, and in CSS a selector.
-pub(super) fn has_hash_comments(path: &str) -> bool {
+fn has_hash_comments(path: &str) -> bool {
     const OTHERS: [&str; 9] = ["md", "markdown", "txt", "rst", "html", "css", "js", "json", "xml"];
     let extension = path.rsplit_once('.').map_or("", |(_, extension)| extension);
     !OTHERS.iter().any(|other| other.eq_ignore_ascii_case(extension))
@@ -204,8 +204,13 @@ pub(super) fn comment_notes(comments: Vec<(Vec<Comment>, &String)>, detail: Deta
             if lines.is_empty() {
                 continue;
             }
-            let mut line =
-                vec![Span::text(if is_existing { "Existing comment" } else { "Comment" })];
+            let lead = match (is_existing, paths.iter().all(|path| has_hash_comments(path))) {
+                (true, true) => "Existing comment",
+                (true, false) => "Existing text",
+                (false, true) => "Comment",
+                (false, false) => "Text",
+            };
+            let mut line = vec![Span::text(lead)];
             if position == 0 {
                 line.push(Span::text(" in "));
                 line.extend(comma_list(&paths, detail, |path| Span::name(*path)));

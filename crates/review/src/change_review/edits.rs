@@ -14,9 +14,7 @@ use countersign_plan::built::secrets;
 use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 
-use super::comments::{
-    added_comments, comment_in, comment_notes, existing_comments, has_hash_comments,
-};
+use super::comments::{added_comments, comment_in, comment_notes, existing_comments};
 use super::object::{ObjectChange, Part};
 use super::row_values::RowValues;
 use super::rows::Entry;
@@ -344,9 +342,7 @@ pub(super) fn unexplained<'e>(
         if context.masker.is_none() {
             of_file.extend(existing_comments(&explained));
         }
-        if has_hash_comments(&edit.path) {
-            comments.push((of_file, &edit.path));
-        }
+        comments.push((of_file, &edit.path));
         if !shown.is_empty() {
             if may_publish_secret && reading == Reading::PossibleCause && edit.changes_values() {
                 let note = "\\ Its edits may become a Secret: read them in Git.";

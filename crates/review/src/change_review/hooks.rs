@@ -33,17 +33,19 @@ fn is_rendered_by_helm(plan: &PlanDocument, change: &Change) -> bool {
     target.is_text()
         && target.unrendered_folder().is_none()
         && (edits_release || edits_only_chart)
-        && !sources.iter().any(|edit| removes_name(edit, &change.id.name))
+        && !sources.iter().any(|edit| may_drop_manifest(edit, &change.id.name))
 }
 
 fn is_of_chart(edit: &SourceEdit) -> bool {
     ["templates/", "values", "Chart."].iter().any(|part| edit.path.contains(part))
 }
 
-/// Whether the edit removes a manifest that spells out this name, which a template hardly does.
-fn removes_name(edit: &SourceEdit, name: &str) -> bool {
+/// Whether the edit takes a line from a kustomization, or one that spells out this name, which a
+/// template hardly does.
+fn may_drop_manifest(edit: &SourceEdit, name: &str) -> bool {
+    let is_kustomization = edit.path.to_ascii_lowercase().contains("kustomization");
     let lines = edit.hunks().into_iter().flatten().flat_map(|hunk| hunk.lines);
     let removed = lines.filter(|line| !line.is_new()).filter_map(SourceLine::visible);
     let mut words = removed.flat_map(|line| line.split([' ', '"', '\'', ',', '}', '\r', '\n']));
-    words.any(|word| word == name)
+    words.any(|word| is_kustomization || word == name)
 }

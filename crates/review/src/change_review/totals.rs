@@ -85,12 +85,11 @@ pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Opt
             || plans.iter().any(|plan| {
                 plan.first_unread.is_some() || plan.page.plan.effect.planned_after().is_some()
             });
-        text.push_str(if context.is_refused_by_plan {
-            " No policy denies this, but it cannot be planned."
-        } else if has_gaps {
-            " Policies pass on what was read."
-        } else {
-            " Policies pass."
+        text.push_str(match (context.is_refused_by_plan, has_gaps) {
+            (true, true) => " No policy denies what was read, but it cannot be planned.",
+            (true, false) => " No policy denies this, but it cannot be planned.",
+            (false, true) => " Policies pass on what was read.",
+            (false, false) => " Policies pass.",
         });
     }
     match objects().filter(|object| object.is_unexamined && !object.description.is_silent()).count()

@@ -426,5 +426,6 @@ fn a_heading_of_markdown_is_no_comment() {
         let plan = plan("prod", &[update("/ConfigMap/shop/web", sized("small"), sized("large"))]);
         let [text, _] = print(&with_edits(plan, &edits), ChangeContext::default());
         assert_eq!(text.contains("Comment in"), is_comment, "{text}");
+        assert!(text.contains("More room"), "{text}");
     }
 }
