@@ -10,6 +10,7 @@ mod commands;
 mod diff;
 mod doubts;
 mod every_edit;
+mod found_clusters;
 mod gate;
 mod generated;
 mod guards;

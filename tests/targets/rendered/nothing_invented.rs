@@ -61,25 +61,6 @@ fn a_set_for_an_unnamed_cluster_is_rendered_once_and_shows_no_placeholder() {
 }
 
 #[test]
-fn files_that_declare_the_same_application_are_separate_clusters() {
-    let team = without_project(&[
-        ("apps-prod.yaml", &application("path: live")),
-        ("apps-test.yaml", &application("path: trial")),
-        ("live/a.yaml", &config_map("a")),
-        ("trial/a.yaml", &config_map("a")),
-    ]);
-    let edit = "sed -i s/one/two/ trial/a.yaml";
-    let text = review(&team, edit);
-    assert!(text.contains("one -> two") && text.contains("in test."), "{text}");
-    assert!(!text.contains("prod") && !text.contains("Not rendered"), "{text}");
-
-    let plan = format!(
-        "git checkout -q .; cs init --person alice; save; git push -q origin main; branch two; {edit}; cs plan"
-    );
-    team.says(&with_programs(&plan), 0, "ConfigMap shop/a in test.");
-}
-
-#[test]
 fn a_file_that_a_new_overlay_does_not_list_is_shown() {
     for (team, is_project) in
         [(without_project(&[("README.md", "")]), false), (Team::new("", &[]), true)]
@@ -130,40 +111,6 @@ spec:
     metadata: {labels: {app: web}}
     spec: {containers: [{name: main, image: 'registry.example/web:1.0'}]}
 ";
-
-#[test]
-fn a_copy_of_a_root_application_is_no_second_cluster() {
-    for (directory, count) in [("argo/dev/app", "1 to change"), ("app", "2 to change")] {
-        let root = application(&format!("path: {directory}"));
-        let web = format!("{directory}/web.yaml");
-        let files = [(web.as_str(), WEB), ("argo/root.yaml", &root), ("argo/dev/root.yaml", &root)];
-        let text = review(&without_project(&files), &format!("sed -i s/1.0/1.1/ {web}"));
-        assert!(text.contains(count), "{text}");
-    }
-}
-
-#[test]
-fn a_kustomization_that_is_passed_by_is_no_second_cluster() {
-    let team = without_project(&[
-        ("root/app.yaml", &application("path: sets").replace("name: app", "name: root")),
-        ("sets/kustomization.yaml", "resources: [config/app.yaml]\n"),
-        ("sets/config/kustomization.yaml", "resources: [app.yaml]\n"),
-        ("sets/config/app.yaml", &application("path: app")),
-        ("app/web.yaml", WEB),
-    ]);
-    let text = review(&team, "sed -i s/1.0/1.1/ app/web.yaml");
-    assert!(text.contains("1 to change"), "{text}");
-}
-
-#[test]
-fn an_archived_root_does_not_take_the_place_of_the_real_one() {
-    let root = application("path: prod");
-    let files =
-        [("prod/root.yaml", root.as_str()), ("prod/web.yaml", WEB), ("_archive/root.yaml", &root)];
-    let json = without_project(&files)
-        .ok(&with_programs("sed -i s/1.0/1.1/ prod/web.yaml; cs -q diff -o json"));
-    assert!(json.contains("shop/web") && !json.contains("archive"), "{json}");
-}
 
 #[test]
 fn the_record_of_a_gap_is_no_manifest() {
@@ -240,15 +187,6 @@ fn a_manifest_without_a_valid_name_is_judged_too() {
 }
 
 #[test]
-fn a_root_that_moves_deletes_nothing_and_passes_no_threshold() {
-    let team =
-        without_project(&[("app/data.yaml", CLAIM), ("root/app.yaml", &application("path: app"))]);
-    let text = review(&team, "git mv root bootstrap");
-    assert!(text.contains("Moved: root/app.yaml") && !text.contains("DATA-LOSS"), "{text}");
-    assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
-}
-
-#[test]
 fn a_secret_that_a_hook_is_named_after_is_not_missing() {
     let team =
         without_project(&[("app/web.yaml", WEB), ("root/app.yaml", &application("path: app"))]);
@@ -282,23 +220,10 @@ fn an_application_beside_its_objects_deploys_them_once() {
     }
 }
 
-const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\n\
+pub(super) const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\n\
     spec: {interval: 1h, chart: {spec: {chart: web, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts}}}}\n";
-const CHARTS: &str = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: HelmRepository\n\
+pub(super) const CHARTS: &str = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: HelmRepository\n\
     metadata: {name: charts, namespace: shop}\nspec: {url: 'https://charts.example'}\n";
-
-#[test]
-fn a_flux_instance_names_the_root() {
-    let instance = "apiVersion: fluxcd.controlplane.io/v1\nkind: FluxInstance\nmetadata: {name: flux, namespace: flux-system}\n\
-        spec: {sync: {kind: GitRepository, url: 'https://git.example/shop', ref: refs/heads/main, path: live}}\n";
-    let team = without_project(&[
-        ("live/flux/instance.yaml", instance),
-        ("live/apps/web.yaml", RELEASE),
-        ("live/sources/charts.yaml", CHARTS),
-    ]);
-    let text = review(&team, "sed -i s/1.0.0/1.1.0/ live/apps/web.yaml");
-    assert!(text.contains("Not downloaded: https://charts.example"), "{text}");
-}
 
 #[test]
 fn deleting_a_duplicate_repairs_the_entry_point_and_deletes_no_object() {
@@ -387,40 +312,6 @@ fn a_chart_keeps_another_namespace_where_kustomize_lets_it() {
 }
 
 #[test]
-fn a_root_that_joins_another_deletes_nothing() {
-    let other = application("path: b").replace("name: app", "name: other");
-    let team = without_project(&[
-        ("one/a.yaml", &application("path: a")),
-        ("two/b.yaml", &other),
-        ("a/claim.yaml", CLAIM),
-        ("b/b.yaml", &config_map("b")),
-    ]);
-    let text = review(&team, "git mv one/a.yaml two; echo '# Moved.' >>two/a.yaml");
-    assert!(text.contains("Moved: one/a.yaml") && !text.contains("to destroy"), "{text}");
-    assert_eq!(team.run(&with_programs("cs diff --fail-on outage")).0, 1);
-}
-
-#[test]
-fn deleting_a_copy_of_a_cluster_loses_nothing() {
-    for (directory, is_copy) in [
-        ("clusters_backup_20260708_1942", true),
-        ("clusters.bak", true),
-        ("db-bak", false),
-        ("aws-backup-202607081942", false),
-    ] {
-        let team = without_project(&[
-            ("clusters/dev/app.yaml", super::diff::FLUX),
-            ("app/a.yaml", &config_map("a")),
-            (&format!("{directory}/prod/app.yaml"), &super::diff::FLUX.replace("./app", "./gone")),
-            (&format!("{directory}/prod/claim.yaml"), CLAIM),
-        ]);
-        let text = review(&team, &format!("git rm -qr {directory}"));
-        assert_eq!(text.contains("DATA-LOSS"), !is_copy, "{text}");
-        assert_ne!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 0);
-    }
-}
-
-#[test]
 fn an_archived_chart_is_not_rendered() {
     let team = without_project(&[("web/Chart.yaml", CHART), ("web/templates/a.yaml", SIZE)]);
     let text = review(&team, "mkdir 00_archive; git mv web 00_archive");
@@ -484,41 +375,6 @@ fn an_overlay_that_is_commented_out_is_text() {
 }
 
 #[test]
-fn a_second_way_into_a_bootstrapped_directory_is_no_second_cluster() {
-    let pointer = |name: &str| {
-        format!(
-            "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {{name: {name}, namespace: flux-system}}\n\
-             spec: {{path: ./clusters/lab, prune: true, sourceRef: {{kind: GitRepository, name: flux-system}}}}\n"
-        )
-    };
-    let team = without_project(&[
-        ("start/kustomization.yaml", "resources: [lab.yaml]\n"),
-        ("start/lab.yaml", &pointer("lab")),
-        ("clusters/lab/flux-system/kustomization.yaml", "resources: [gotk-sync.yaml]\n"),
-        ("clusters/lab/flux-system/gotk-sync.yaml", &pointer("flux-system")),
-        ("clusters/lab/kustomization.yaml", "resources: [web.yaml]\n"),
-        ("clusters/lab/web.yaml", &pointer("web").replace("clusters/lab", "web")),
-        ("web/a.yaml", &config_map("a")),
-        ("web/claim.yaml", CLAIM),
-    ]);
-    let text = review(&team, "rm web/claim.yaml");
-    assert!(text.contains("Plan: 1 to destroy"), "{text}");
-}
-
-#[test]
-fn a_directory_whose_parts_are_deployed_is_no_build_of_its_own() {
-    let team = without_project(&[
-        ("root/app.yaml", &application("path: infra/certs/prod")),
-        ("root/plugin.yaml", &application("path: ., plugin: {}").replace(": app,", ": other,")),
-        ("infra/certs/prod/kustomization.yaml", "resources: [a.yaml]\n"),
-        ("infra/certs/prod/a.yaml", &config_map("a")),
-    ]);
-    team.write("infra/certs/kustomization.yaml", "resources: [missing.yaml]\n");
-    let text = review(&team, "true");
-    assert!(text.contains("+resources: [missing.yaml]") && !text.contains("BROKEN"), "{text}");
-}
-
-#[test]
 fn a_variable_as_a_destination_gives_a_readable_name() {
     let remote = application("path: app").replace("{namespace", "{server: '${SERVER}', namespace");
     let other = remote.replace("SERVER", "OTHER").replace("name: app", "name: other");
@@ -529,25 +385,4 @@ fn a_variable_as_a_destination_gives_a_readable_name() {
     ]);
     let text = review(&team, "sed -i s/one/two/ app/a.yaml");
     assert!(text.contains("root-server"), "{text}");
-}
-
-#[test]
-fn the_expected_output_of_a_test_is_no_cluster() {
-    let team = without_project(&[
-        ("root/app.yaml", &application("path: app")),
-        ("app/a.yaml", &config_map("a")),
-        ("tests/chart.expected.yaml", &application("path: other").replace(": app,", ": sample,")),
-        ("other/b.yaml", &config_map("b")),
-    ]);
-    let text = review(&team, "sed -i s/sample/changed/ tests/chart.expected.yaml");
-    assert!(text.contains("name: changed") && !text.contains("Plan:"), "{text}");
-
-    let team = without_project(&[
-        ("clusters/prod/app.yaml", super::diff::FLUX),
-        ("clusters/docs/app.yaml", &super::diff::FLUX.replace("./app", "./other")),
-        ("app/a.yaml", &config_map("a")),
-        ("other/b.yaml", &config_map("b")),
-    ]);
-    let text = review(&team, "sed -i s/other/app/ clusters/docs/app.yaml");
-    assert!(text.contains("1 to destroy"), "{text}");
 }

@@ -423,14 +423,12 @@ fn a_pod_in_the_network_of_its_node_has_its_ports_there_already() {
 #[test]
 fn a_retained_volume_keeps_its_data() {
     let mut table = Table::default();
-    for (policy, class) in [("Retain", "O~"), ("Delete", "D?")] {
+    for (policy, class, flags) in [("Retain", "O~", "."), ("Delete", "D?", "irreversible")] {
         let spec = json!({"spec": {"persistentVolumeReclaimPolicy": policy}});
         let volume = object("v1", "PersistentVolume", "", spec);
-        table.says(
-            &folder([volume]).delete("/PersistentVolume//x"),
-            class,
-            "a claim that is bound",
-        );
+        let deleted = folder([volume]).delete("/PersistentVolume//x");
+        table.says(&deleted, class, "a claim that is bound");
+        table.row(policy, &deleted, class, flags);
     }
     table.end();
 }

@@ -83,8 +83,12 @@ fn check_volume_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     };
     if kept && !context.has_server_preview() {
         // Git's history has the manifest, with which the data can be reached again.
-        out.add(OUTAGE, POSSIBLE, rule, says);
-    } else if bound {
+        return out.add(OUTAGE, POSSIBLE, rule, says);
+    }
+    if context.verb == ChangeKind::Delete {
+        out.flag(Flag::Irreversible, rule, "");
+    }
+    if bound {
         out.add(DATA_LOSS, POSSIBLE, rule, says);
     } else if !context.has_server_preview() {
         // The cluster sets `claimRef`, so a manifest may lack it even if the volume is bound.
