@@ -81,3 +81,44 @@ data:\n  map.txt: |\n    name: first\n    label: $${first}\n";
     let text = review(&team, "sed -i s/first/second/ app/a.yaml");
     assert!(text.contains("${second}") && !text.contains("Changed source"), "{text}");
 }
+
+#[test]
+fn settings_that_move_into_a_new_file_are_shown_there() {
+    let set = "apiVersion: argoproj.io/v1alpha1
+kind: ApplicationSet
+metadata: {name: all, namespace: argocd}
+spec:
+  generators: [{list: {elements: [{area: mall}]}}]
+  template:
+    metadata: {name: web}
+    spec: {source: {repoURL: 'https://git.example/shop', path: app}, destination: {namespace: '{{area}}'}}
+";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: sets")),
+        ("sets/all.yaml", set),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let generator =
+        "{git: {repoURL: https://git.example/shop, revision: HEAD, files: [{path: web.yaml}]}}";
+    let edit = format!(
+        "sed -i 's#generators: .*#generators: [{generator}]#' sets/all.yaml; echo 'area: mall' > web.yaml"
+    );
+    let text = review(&team, &edit);
+    assert!(text.contains("New source: web.yaml\n    +area: mall"), "{text}");
+}
+
+#[test]
+fn the_first_line_gives_no_place_to_a_file_that_nothing_deploys() {
+    let overlay = "resources: ['https://git.example/vendor/web/1.0/all.yaml']\n";
+    let team = without_project(&[
+        ("apps-prod.yaml", &application("path: live")),
+        ("apps-test.yaml", &application("path: trial")),
+        ("live/kustomization.yaml", overlay),
+        ("trial/a.yaml", &config_map("a")),
+        ("unused/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed -i s/1.0/1.1/ live/kustomization.yaml");
+    assert!(text.starts_with("Changes live/kustomization.yaml in prod."), "{text}");
+    let text = review(&team, "sed -i s/one/two/ unused/b.yaml");
+    assert!(text.starts_with("Changes 2 source files, partly in prod."), "{text}");
+}

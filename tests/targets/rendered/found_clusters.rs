@@ -168,3 +168,20 @@ fn the_expected_output_of_a_test_is_no_cluster() {
     let text = review(&team, "sed -i s/other/app/ clusters/docs/app.yaml");
     assert!(text.contains("1 to destroy"), "{text}");
 }
+
+#[test]
+fn the_source_of_the_root_is_this_repository_at_every_depth() {
+    let kustomization = |name: &str, source: &str| {
+        let own = super::diff::FLUX.replace("name: flux-system}", &format!("name: {source}}}"));
+        own.replace("app", name)
+    };
+    for (source, is_rendered) in [("home", true), ("other", false)] {
+        let team = without_project(&[
+            ("clusters/prod/all.yaml", &kustomization("all", "home")),
+            ("all/web.yaml", &kustomization("web", source)),
+            ("web/a.yaml", &config_map("a")),
+        ]);
+        let text = review(&team, "sed -i s/one/two/ web/a.yaml");
+        assert_eq!(text.contains("one -> two"), is_rendered, "{text}");
+    }
+}

@@ -52,6 +52,8 @@ pub(super) struct Context<'c> {
     /// Without one, every application is built.
     pub(super) outline: Option<Outline<'c>>,
     pub(super) capabilities: Capabilities,
+    /// The sources that the Kustomizations of the entry point name.
+    root_sources: BTreeSet<Key>,
     /// The result of the previous pass.
     previous: Index,
     current: Index,
@@ -71,6 +73,7 @@ impl<'c> Context<'c> {
             new_root: None,
             outline: None,
             capabilities,
+            root_sources: BTreeSet::new(),
             previous,
             current,
             answers,
@@ -96,6 +99,23 @@ impl<'c> Context<'c> {
                 false => _ = self.current.objects.insert(key, Arc::clone(output)),
             }
         }
+        if by.kind == Kind::EntryPoint {
+            let all = output.controls.iter();
+            for one in all.filter(|one| Kind::of(one) == Some(Kind::Kustomization)) {
+                let source = one.at("spec/sourceRef");
+                let namespace = source.text_or("namespace", one.text("metadata/namespace"));
+                self.root_sources.insert(key([
+                    source.text("kind"),
+                    namespace,
+                    source.text("name"),
+                ]));
+            }
+        }
+    }
+
+    /// Whether a Kustomization of the entry point has the same source.
+    pub(super) fn is_source_of_root(&self, by: &Application, reference: &Value) -> bool {
+        self.root_sources.contains(&key_of(by, reference))
     }
 
     /// Ends a pass. Returns whether every lookup saw what is deployed in the end.
@@ -135,7 +155,7 @@ impl<'c> Context<'c> {
     ) -> Option<Arc<Value>> {
         let (kind, name) = (reference.text("kind"), reference.text("name"));
         let namespace = reference.text_or("namespace", by.namespace());
-        let key = [by.home.as_str(), kind, namespace, name].map(str::to_owned);
+        let key = key_of(by, reference);
         let output = self.previous.objects.get(&key).or(self.current.objects.get(&key));
         let answer = (key, output.map(|output| output.digest.clone()));
         self.answers.lock().unwrap_or_else(PoisonError::into_inner).push(answer);
@@ -205,6 +225,11 @@ impl<'c> Context<'c> {
         }
         exists
     }
+}
+
+fn key_of(by: &Application, reference: &Value) -> Key {
+    let namespace = reference.text_or("namespace", by.namespace());
+    [by.home.as_str(), reference.text("kind"), namespace, reference.text("name")].map(str::to_owned)
 }
 
 /// The entries of a ConfigMap or a Secret. Encrypted ones stay as they are.

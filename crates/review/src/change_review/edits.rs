@@ -79,14 +79,18 @@ impl Edit {
         &self.uncut.as_ref().unwrap_or(&self.diff).lines
     }
 
+    /// Whether it adds a file that holds no object.
+    fn adds_data(&self) -> bool {
+        let is_of_object = |line: &String| line.starts_with("apiVersion:");
+        self.content.as_ref().is_some_and(|content| {
+            content.is_new && !content.lines.is_empty() && !content.lines.iter().any(is_of_object)
+        })
+    }
+
     /// Whether it adds a file of settings, such as the values of a release. The rows of a whole chart
     /// have those settings, but do not tell them from its defaults.
     fn adds_settings(&self) -> bool {
-        let is_of_object = |line: &String| line.starts_with("apiVersion:");
-        let is_new_data = |content: &Content| {
-            content.is_new && !content.lines.is_empty() && !content.lines.iter().any(is_of_object)
-        };
-        self.path.contains("values") && self.content.as_ref().is_some_and(is_new_data)
+        self.path.contains("values") && self.adds_data()
     }
 
     fn changes_values(&self) -> bool {
@@ -293,8 +297,9 @@ pub(super) fn unexplained<'e>(
     // A template may hash a value into a Secret, and then no rule finds that value in its file.
     let may_publish_secret = context.masker.is_some()
         && entries.iter().any(|entry| entry.first.change.resource.is_secret());
-    let mut edits =
-        Vec::from_iter(files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values)));
+    let mut edits = Vec::from_iter(
+        files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values, may_publish_secret)),
+    );
     // The fields that a rendered edit explains cannot stand for an equal edit of another file too.
     edits.sort_by_key(|(_, reading)| *reading != Reading::Cause);
 
@@ -366,12 +371,18 @@ fn split_hunks(lines: &[DiffLine]) -> Vec<&[DiffLine]> {
 }
 
 /// What several plans together know about the edit of one file.
-fn combine<'e>(of_plans: &[&'e Edit], values: &RowValues) -> Option<(&'e Edit, Reading)> {
+fn combine<'e>(
+    of_plans: &[&'e Edit],
+    values: &RowValues,
+    may_publish_secret: bool,
+) -> Option<(&'e Edit, Reading)> {
     let has = |reading| of_plans.iter().any(|edit| edit.reading == reading);
     // An unknown effect has the most context.
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
-    // The values of other environments get nearly the same edit, though nothing may read them.
-    let has_unread_value = edit.changes_values() && values.lack_new_text_of(edit.whole_lines());
+    // The values of other environments get nearly the same edit, though nothing may read them. And the
+    // settings of a new file may only have moved there, so that the rows have them as removed.
+    let has_settings = edit.changes_values() || (edit.adds_data() && !may_publish_secret);
+    let has_unread_value = has_settings && values.lack_new_text_of(edit.whole_lines());
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)
             && values.reflect(edit.whole_lines())

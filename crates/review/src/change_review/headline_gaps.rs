@@ -59,9 +59,17 @@ pub(super) fn unrendered_edits(
     if (unread.is_empty() && context.gap_summary.is_none()) || edits.iter().all(Edit::is_rendered) {
         return None;
     }
+    let mut place = places.in_sentence(&unread);
+    let placed = plans.iter().enumerate().filter(|(position, _)| places.has_place(*position));
+    let placed: BTreeSet<&String> =
+        placed.flat_map(|(_, plan)| &plan.edits).map(|edit| &edit.path).collect();
+    let count_placed = edits.iter().filter(|edit| placed.contains(&edit.path)).count();
+    if !place.is_empty() && (1..edits.len()).contains(&count_placed) {
+        place.insert(0, Span::text(", partly"));
+    }
     let sentence = |what: Line| {
         let end = vec![Span::text(". Not rendered: effect unknown.")];
-        [vec![Span::text("Changes ")], what, places.in_sentence(&unread), end].concat()
+        [vec![Span::text("Changes ")], what, place.clone(), end].concat()
     };
     let mut candidates = Vec::from_iter(replaced_value(edits));
     if let [only] = edits {

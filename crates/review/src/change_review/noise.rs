@@ -9,6 +9,7 @@ use countersign_manifest::{hook, object};
 use countersign_plan::diff;
 use countersign_risk::objects::class::generated_stem;
 use countersign_risk::objects::defaults;
+use countersign_risk::objects::object_fields::VERSION_LABELS;
 use serde_json::Value;
 
 use super::bulk::is_definition;
@@ -17,9 +18,6 @@ use super::rows::Entry;
 use crate::field_change::{FieldView, changed_fields};
 use crate::labels;
 use crate::span::{Line, Span};
-
-/// The labels in which charts repeat their version.
-const VERSION_LABELS: [&str; 3] = ["helm.sh/chart", "chart", "app.kubernetes.io/version"];
 
 /// The members under `sops` that change with each encryption. Who can decrypt is not among them.
 const SOPS_BOOKKEEPING: [&str; 5] = ["created_at", "enc", "lastmodified", "mac", "version"];

@@ -65,6 +65,11 @@ impl Places {
         plans.iter().filter_map(|plan| self.of_plans.get(*plan)?.as_ref()).collect()
     }
 
+    /// Whether a plan is of a target, and not of edits that none reads.
+    pub(crate) fn has_place(&self, plan: usize) -> bool {
+        self.of_plans.get(plan).is_some_and(Option::is_some)
+    }
+
     /// `dev, qa`; empty if the change has only one place.
     pub(crate) fn list(&self, plans: &PlanSet) -> Line {
         if self.count < 2 {

@@ -21,6 +21,9 @@ pub(crate) use countersign_manifest::object::group_of;
 /// The API group of roles and bindings.
 pub(crate) const RBAC: &str = "rbac.authorization.k8s.io";
 
+/// The labels in which charts repeat their version, so that they change with every release.
+pub const VERSION_LABELS: [&str; 3] = ["helm.sh/chart", "chart", "app.kubernetes.io/version"];
+
 /// The labels of an object, or of a pod template.
 pub(crate) fn labels(object: &Value) -> Option<&Map<String, Value>> {
     at(object, "/metadata/labels").and_then(Value::as_object)

@@ -226,6 +226,26 @@ fn a_role_may_narrow_within_its_chart_or_move_to_a_newer_api() {
 }
 
 #[test]
+fn a_monitor_that_follows_the_version_of_its_chart_keeps_its_targets() {
+    let name = "monitoring.coreos.com/ServiceMonitor/shop/x";
+    for (label, own, loses) in [
+        ("helm.sh/chart", "web-2", false),
+        ("helm.sh/chart", "web-1", true),
+        ("app", "web-2", true),
+    ] {
+        let spec = json!({"selector": {"matchLabels": {label: "web-1"}}});
+        let mut monitor = custom("monitoring.coreos.com/v1", "ServiceMonitor", spec);
+        monitor["metadata"]["labels"] = json!({label: "web-1"});
+        let edits = [
+            ("/spec/selector/matchLabels", json!({label: "web-2"})),
+            ("/metadata/labels", json!({label: own})),
+        ];
+        let outcome = directory([monitor]).update_all(name, &edits).run();
+        assert_eq!(outcome.of(name).flags.contains(&Flag::GuardRemoved), loses, "{label} {own}");
+    }
+}
+
+#[test]
 fn a_monitor_with_a_wider_selector_keeps_its_targets() {
     let name = "monitoring.coreos.com/ServiceMonitor/shop/x";
     let monitor = custom(

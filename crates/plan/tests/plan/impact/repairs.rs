@@ -451,6 +451,9 @@ fn a_pattern_serves_its_prefix_only_where_it_is_read_as_one() {
         let outcome = trial.update(ingress, "/spec/rules", rules("/")).run();
         assert!(outcome.of(ingress).flags.is_empty(), "{pattern}");
     }
+    let escaped = plain.clone().update(ingress, "/spec/rules", rules(r"/\.ghost/.*")).run();
+    let mut reasons = escaped.of(ingress).reasons.iter();
+    assert!(reasons.any(|reason| reason.says == "is also reached at api.example/... (a pattern)"));
     for (trial, is_lost) in [(plain, true), (rewriting, false)] {
         let outcome = trial.update(ingress, "/spec/rules", rules("/api(/|$)(.*)")).run();
         let mut reasons = outcome.of(ingress).reasons.iter();

@@ -52,9 +52,10 @@ pub(super) fn files(
     let (engine, kind) = (context.engine, reference.text("kind"));
     let Some(source) = context.lookup(by, reference, inputs) else {
         // The source that Flux is bootstrapped with is often created by hand or by its operator.
-        if kind == "GitRepository"
-            && (reference.text("name") == "flux-system" || by.parent == Some(0))
-        {
+        let is_first_source = reference.text("name") == "flux-system"
+            || by.parent == Some(0)
+            || (engine.setup.reads_more && context.is_source_of_root(by, reference));
+        if kind == "GitRepository" && is_first_source {
             return artifact(engine, context.local, &Value::Null, inputs);
         }
         if kind == "ExternalArtifact" || (kind == "GitRepository" && path.is_empty()) {

@@ -13,11 +13,8 @@ use super::edge_types::{self, edge_label};
 use super::graph::{Graph, Node, Side};
 use super::implicit_dependents::namespace_labels;
 use super::required_lists;
-use crate::objects::object_fields::{is_operator_kind, labels, members, template};
+use crate::objects::object_fields::{VERSION_LABELS, is_operator_kind, labels, members, template};
 use crate::objects::selectors::{self, Candidates, Requirements, Selector};
-
-/// Labels that change with every release, so that no selector can rely on them.
-const RELEASE_LABELS: [&str; 3] = ["app.kubernetes.io/version", "chart", "helm.sh/chart"];
 
 /// An object with its selectors before and after.
 struct Holder<'g, 'a> {
@@ -150,6 +147,6 @@ fn changed_label_keys<'a>(node: &Node<'a>) -> BTreeSet<&'a str> {
         });
         keys.extend(old.symmetric_difference(&new).map(|(key, _)| *key));
     }
-    keys.retain(|key| !RELEASE_LABELS.contains(key));
+    keys.retain(|key| !VERSION_LABELS.contains(key));
     keys
 }

@@ -46,7 +46,8 @@ impl Entrance {
     /// `shop.example/api`
     pub(in crate::objects::class) fn describe(&self) -> String {
         // A regular expression cannot be quoted, but its plain start can.
-        let start = self.path.split(['(', '[', '^', '$', '?']).next().unwrap_or_default();
+        let start =
+            self.path.split(['(', '[', '^', '$', '?', '\\', '|', '{']).next().unwrap_or_default();
         let rest = if start.len() < self.path.len() { "... (a pattern)" } else { "" };
         let is_conditional = rest.is_empty() && !self.conditions.is_empty();
         let rest = if is_conditional { " (for certain requests)" } else { rest };

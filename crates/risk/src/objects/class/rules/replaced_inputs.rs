@@ -9,7 +9,9 @@ use serde_json::Value;
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::object_fields::{is_true_at, list, members, sources, strings, text};
+use crate::objects::object_fields::{
+    VERSION_LABELS, is_true_at, list, members, sources, strings, text,
+};
 use crate::rules::Match;
 
 /// When the finding of a built-in rule does not hold.
@@ -124,7 +126,7 @@ const EXCEPTIONS: [Exception; 22] = [
     },
     Exception {
         rule: "prometheus.targets-changed",
-        applies: only_widens_selector,
+        applies: keeps_targets,
         says: "selects all that it did",
     },
     Exception {
@@ -311,16 +313,32 @@ fn template_keeps_keys(before: &Value, after: &Value) -> bool {
         && list(before, "/spec/data").iter().all(|entry| kept.contains(text(entry, "/secretKey")))
 }
 
-fn only_widens_selector(before: &Value, after: &Value) -> bool {
+/// Whether a monitor's selector only widens, or follows the version labels that a chart gives all its objects.
+fn keeps_targets(before: &Value, after: &Value) -> bool {
     let others = [
         "/spec/namespaceSelector",
         "/spec/endpoints",
         "/spec/podMetricsEndpoints",
         "/metadata/labels/release",
     ];
-    let selectors = after.pointer("/spec/selector").zip(before.pointer("/spec/selector"));
-    selectors.is_some_and(|(new, old)| selector_covers(new, old))
+    let selectors = selector_for_release(before, after).zip(after.pointer("/spec/selector"));
+    selectors.is_some_and(|(old, new)| selector_covers(new, &old))
         && others.iter().all(|field| before.pointer(field) == after.pointer(field))
+}
+
+/// The old selector of a monitor, with the new value of each version label that the monitor has itself.
+fn selector_for_release(before: &Value, after: &Value) -> Option<Value> {
+    let mut selector = before.pointer("/spec/selector")?.clone();
+    for name in VERSION_LABELS {
+        let [old, new] = [before, after].map(|side| side.pointer("/metadata/labels")?.get(name));
+        if let Some(wanted) = selector.get_mut("matchLabels").and_then(|all| all.get_mut(name))
+            && let Some(new) = new
+            && old == Some(wanted)
+        {
+            *wanted = new.clone();
+        }
+    }
+    Some(selector)
 }
 
 fn only_respells_url(before: &Value, after: &Value) -> bool {
