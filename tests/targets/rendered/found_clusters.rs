@@ -76,7 +76,7 @@ fn a_flux_instance_names_the_root() {
         ("live/sources/charts.yaml", CHARTS),
     ]);
     let text = review(&team, "sed -i s/1.0.0/1.1.0/ live/apps/web.yaml");
-    assert!(text.contains("Not downloaded: https://charts.example"), "{text}");
+    assert!(text.contains("Not downloaded from https://charts.example"), "{text}");
 }
 
 #[test]
@@ -184,4 +184,29 @@ fn the_source_of_the_root_is_this_repository_at_every_depth() {
         let text = review(&team, "sed -i s/one/two/ web/a.yaml");
         assert_eq!(text.contains("one -> two"), is_rendered, "{text}");
     }
+}
+
+#[test]
+fn a_cluster_that_gets_a_name_stays_the_same_cluster() {
+    let secret = "apiVersion: v1\nkind: Secret
+metadata: {name: home, namespace: argocd, labels: {argocd.argoproj.io/secret-type: cluster}}
+stringData: {name: homestead, server: 'https://kubernetes.default.svc'}\n";
+    let own = application("path: app")
+        .replace("destination: {", "destination: {server: 'https://kubernetes.default.svc', ");
+    let team = without_project(&[
+        ("root/app.yaml", &own),
+        ("app/claim.yaml", CLAIM),
+        ("app/cluster.yaml", secret),
+    ]);
+    let edit = "sed -i 's/server: [^,]*/name: homestead/' root/app.yaml";
+    let text = review(&team, edit);
+    assert!(text.contains("Plan: 1 to change.") && !text.contains("DATA-LOSS"), "{text}");
+
+    // The Secret may as well be that of another cluster's Argo CD, so a project's target keeps its objects.
+    team.ok(&with_programs("git checkout -q .; cs init --person alice"));
+    let target = "[environments.prod.targets.far]\nkind = \"directory\"\npath = \"root\"\n\
+        render = \"argocd\"\ndestination = \"homestead\"\n";
+    team.ok(&format!("echo '{target}' >> countersign.toml; save; git push -q origin main"));
+    let text = review(&team, edit);
+    assert!(text.contains("DATA-LOSS"), "{text}");
 }

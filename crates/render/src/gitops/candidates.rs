@@ -207,7 +207,7 @@ fn applications_in(file: &str, tree: &Tree) -> BTreeSet<[String; 3]> {
 }
 
 /// Empty for a file that does not parse.
-fn objects_in(file: &str, tree: &Tree) -> Vec<Value> {
+pub(super) fn objects_in(file: &str, tree: &Tree) -> Vec<Value> {
     let bytes = tree.files.get(file).and_then(|blob| blob.loaded()).unwrap_or_default();
     let objects = parse_documents(file, bytes).unwrap_or_default();
     objects.into_iter().map(|object| object.value).collect()

@@ -74,6 +74,7 @@ pub struct Engine {
     pub(super) referenced: Memo<Option<Arc<Value>>>,
     pub(super) vocabularies: Memo<Built<Arc<Vocabulary>>>,
     pub(super) folder_digests: Memo<String>,
+    pub(super) own_cluster_names: Memo<Option<String>>,
     /// The tree of this repository that was listed last. The next one has mostly the same files.
     last_tree: Mutex<Option<Arc<Tree>>>,
     /// When progress may be shown again.
@@ -104,6 +105,7 @@ impl Engine {
             referenced: Memo::default(),
             vocabularies: Memo::default(),
             folder_digests: Memo::default(),
+            own_cluster_names: Memo::default(),
             last_tree: Mutex::default(),
             quiet_until: Mutex::new(Deadline::after(PROGRESS_INTERVAL)),
             fault: Mutex::default(),

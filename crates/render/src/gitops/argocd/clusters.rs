@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use countersign_core::collect::CollectMap as _;
+use countersign_manifest::object::is_manifest_name;
 use countersign_project::config::GitopsCluster;
 use serde_json::Value;
 
+use crate::gitops::candidates::objects_in;
 use crate::gitops::context::{Context, data_of};
+use crate::gitops::output::is_cluster_secret;
 use crate::gitops::value::{Fields, UNKNOWN, plain, unknown};
 
 pub(super) const HOW_TO_DECLARE: &str = "clusters can be declared with `[[gitops.clusters]]`";
@@ -83,6 +86,7 @@ pub(in crate::gitops) fn destination(
     let name = match declared(context, home).into_iter().find(is_it) {
         Some(known) if known.server == OWN_SERVER => OWN_NAME.to_owned(),
         Some(known) => known.name,
+        None if guess_own_name(context).is_some_and(|own| own == wanted) => OWN_NAME.to_owned(),
         None => wanted.strip_prefix(&assumed("").server).unwrap_or(wanted).to_owned(),
     };
     if ["", OWN_NAME, OWN_SERVER, &any_name()].contains(&name.as_str()) {
@@ -90,6 +94,31 @@ pub(in crate::gitops) fn destination(
     } else {
         name
     }
+}
+
+/// The name that a Secret anywhere in the repository gives to Argo CD's own cluster, if there is just one.
+/// That Secret may be deployed to this very name, or by another entry point. It may also be that of
+/// another cluster's Argo CD, so the guess must never take objects from a target of a project.
+fn guess_own_name(context: &Context<'_>) -> Option<String> {
+    let (engine, tree) = (context.engine, context.local);
+    if !engine.setup.settings.is_discovered {
+        return None;
+    }
+    engine.own_cluster_names.get_or(&tree.id, || {
+        let files = tree.own_files().filter(|(path, _)| is_manifest_name(path));
+        engine.load(files.clone().map(|(_, blob)| blob)).ok()?;
+        let with_label = files.filter(|(_, blob)| {
+            String::from_utf8_lossy(blob.loaded().unwrap_or_default()).contains("/secret-type")
+        });
+        let secrets =
+            with_label.flat_map(|(path, _)| objects_in(path, tree)).filter(is_cluster_secret);
+        let (own, others): (Vec<_>, Vec<_>) = secrets
+            .map(|secret| data_of(&secret))
+            .partition(|data| data.get("server").is_some_and(|server| server == OWN_SERVER));
+        let [own] = own.as_slice() else { return None };
+        let name = own.get("name")?;
+        others.iter().all(|other| other.get("name") != Some(name)).then(|| name.clone())
+    })
 }
 
 /// The names of clusters that a generator's selector mentions.
