@@ -226,22 +226,28 @@ fn a_role_may_narrow_within_its_chart_or_move_to_a_newer_api() {
 }
 
 #[test]
-fn a_monitor_that_follows_the_version_of_its_chart_keeps_its_targets() {
+fn a_monitor_that_follows_the_version_of_its_service_keeps_its_targets() {
     let name = "monitoring.coreos.com/ServiceMonitor/shop/x";
-    for (label, own, loses) in [
-        ("helm.sh/chart", "web-2", false),
-        ("helm.sh/chart", "web-1", true),
-        ("app", "web-2", true),
+    for (label, of_service, loses) in [
+        ("helm.sh/chart", Some("web-2"), false),
+        ("helm.sh/chart", Some("web-3"), true),
+        ("helm.sh/chart", None, true),
+        ("app", Some("web-2"), true),
     ] {
         let spec = json!({"selector": {"matchLabels": {label: "web-1"}}});
-        let mut monitor = custom("monitoring.coreos.com/v1", "ServiceMonitor", spec);
-        monitor["metadata"]["labels"] = json!({label: "web-1"});
-        let edits = [
-            ("/spec/selector/matchLabels", json!({label: "web-2"})),
-            ("/metadata/labels", json!({label: own})),
-        ];
-        let outcome = directory([monitor]).update_all(name, &edits).run();
-        assert_eq!(outcome.of(name).flags.contains(&Flag::GuardRemoved), loses, "{label} {own}");
+        let monitor = custom("monitoring.coreos.com/v1", "ServiceMonitor", spec);
+        let mut service = custom("v1", "Service", json!({"ports": [{"port": 80}]}));
+        service["metadata"]["labels"] = json!({label: "web-1"});
+        let mut trial = directory([monitor, service]).update(
+            name,
+            "/spec/selector/matchLabels",
+            json!({label: "web-2"}),
+        );
+        if let Some(value) = of_service {
+            trial = trial.update("/Service/shop/x", "/metadata/labels", json!({label: value}));
+        }
+        let is_flagged = trial.run().of(name).flags.contains(&Flag::GuardRemoved);
+        assert_eq!(is_flagged, loses, "{label} {of_service:?}");
     }
 }
 

@@ -113,6 +113,15 @@ impl<'a> NetEffect<'a> {
         created.filter(move |case| case.id.kind == kind)
     }
 
+    /// The objects of a kind that exist on both sides.
+    pub(super) fn updates(
+        &self,
+        kind: &'a str,
+    ) -> impl Iterator<Item = &'a ChangeView<'a>> + use<'a> {
+        let kept = self.cases.iter().filter(|case| !case.before.is_null() && !case.after.is_null());
+        kept.filter(move |case| case.id.kind == kind)
+    }
+
     /// The edges of one type that start in a namespace.
     pub(super) fn edges_in(
         &self,

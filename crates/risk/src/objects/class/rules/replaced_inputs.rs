@@ -9,10 +9,13 @@ use serde_json::Value;
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
+use crate::objects::label_selector;
 use crate::objects::object_fields::{
-    VERSION_LABELS, is_true_at, list, members, sources, strings, text,
+    VERSION_LABELS, is_true_at, labels, list, members, sources, strings, text,
 };
 use crate::rules::Match;
+
+const MONITOR_TARGETS: &str = "prometheus.targets-changed";
 
 /// When the finding of a built-in rule does not hold.
 struct Exception {
@@ -125,8 +128,8 @@ const EXCEPTIONS: [Exception; 22] = [
         says: "enforced the same rules before",
     },
     Exception {
-        rule: "prometheus.targets-changed",
-        applies: keeps_targets,
+        rule: MONITOR_TARGETS,
+        applies: only_widens_selector,
         says: "selects all that it did",
     },
     Exception {
@@ -160,7 +163,8 @@ pub(super) fn lower_matches(
         }
         if let Some(exception) = EXCEPTIONS.iter().find(|exception| exception.rule == matched.rule)
             && !context.case.rules.is_own(exception.rule)
-            && (exception.applies)(context.before(), context.after())
+            && ((exception.applies)(context.before(), context.after())
+                || (exception.rule == MONITOR_TARGETS && follows_its_services(context)))
         {
             matched.class = matched.class.min(DISRUPTIVE);
             matched.certainty = POSSIBLE;
@@ -313,32 +317,45 @@ fn template_keeps_keys(before: &Value, after: &Value) -> bool {
         && list(before, "/spec/data").iter().all(|entry| kept.contains(text(entry, "/secretKey")))
 }
 
-/// Whether a monitor's selector only widens, or follows the version labels that a chart gives all its objects.
-fn keeps_targets(before: &Value, after: &Value) -> bool {
-    let others = [
+fn only_widens_selector(before: &Value, after: &Value) -> bool {
+    let selectors = after.pointer("/spec/selector").zip(before.pointer("/spec/selector"));
+    selectors.is_some_and(|(new, old)| selector_covers(new, old)) && keeps_scope(before, after)
+}
+
+/// Whether a monitor keeps all that decides its targets, beside its selector.
+fn keeps_scope(before: &Value, after: &Value) -> bool {
+    let fields = [
         "/spec/namespaceSelector",
         "/spec/endpoints",
         "/spec/podMetricsEndpoints",
         "/metadata/labels/release",
     ];
-    let selectors = selector_for_release(before, after).zip(after.pointer("/spec/selector"));
-    selectors.is_some_and(|(old, new)| selector_covers(new, &old))
-        && others.iter().all(|field| before.pointer(field) == after.pointer(field))
+    fields.iter().all(|field| before.pointer(field) == after.pointer(field))
 }
 
-/// The old selector of a monitor, with the new value of each version label that the monitor has itself.
-fn selector_for_release(before: &Value, after: &Value) -> Option<Value> {
-    let mut selector = before.pointer("/spec/selector")?.clone();
-    for name in VERSION_LABELS {
-        let [old, new] = [before, after].map(|side| side.pointer("/metadata/labels")?.get(name));
-        if let Some(wanted) = selector.get_mut("matchLabels").and_then(|all| all.get_mut(name))
-            && let Some(new) = new
-            && old == Some(wanted)
-        {
-            *wanted = new.clone();
-        }
-    }
-    Some(selector)
+/// Whether a ServiceMonitor selects other version labels, which the plan gives its Services too.
+fn follows_its_services(context: &RuleContext<'_>) -> bool {
+    let sides = [context.before(), context.after()];
+    let [old_rest, new_rest] = sides.map(|side| {
+        let wanted = members(side, "/spec/selector/matchLabels");
+        let others = Vec::from_iter(wanted.filter(|(name, _)| !VERSION_LABELS.contains(name)));
+        (others, side.pointer("/spec/selector/matchExpressions"))
+    });
+    let selects = |monitor: &Value, service: &Value| {
+        let selector = monitor.pointer("/spec/selector");
+        selector.is_some_and(|selector| label_selector::matches(selector, labels(service)))
+    };
+    let mut services = context
+        .plan()
+        .updates("Service")
+        .filter(|service| service.id.namespace == context.case.id.namespace)
+        .filter(|service| selects(context.before(), service.before))
+        .peekable();
+    context.kind() == "ServiceMonitor"
+        && old_rest == new_rest
+        && keeps_scope(context.before(), context.after())
+        && services.peek().is_some()
+        && services.all(|service| selects(context.after(), service.after))
 }
 
 fn only_respells_url(before: &Value, after: &Value) -> bool {
