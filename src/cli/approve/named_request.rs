@@ -48,7 +48,7 @@ impl NamedRequest {
         if let Some(next) = start_check(outcome, address, Arc::clone(&self.context))?
             && !session.json()
         {
-            session.print_line(&format!("Pushed. {next}"));
+            session.print_line(&format!("The remote has your decision. {next}"));
         }
         Ok(())
     }

@@ -229,7 +229,7 @@ fn show_result(
     };
     let mut warnings = Vec::new();
     let next = match (start_check(outcome, None, server.context()), &outcome.pushed) {
-        (Ok(Some(next)), _) => format!("Pushed. {next}"),
+        (Ok(Some(next)), _) => format!("The remote has your decision. {next}"),
         (Ok(None), Some(pushed)) => format!("Branch {} has your decision.", pushed.branch),
         (Ok(None), None) => String::new(),
         (Err(error), _) => {

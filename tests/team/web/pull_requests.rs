@@ -73,7 +73,7 @@ fn only_what_the_page_has_shown_is_signed() {
     submit(&web, &form, "no").has(422, &["declined: nothing was signed"]);
     web.post("/request/approve", &[("name", "one"), ("answer", "yes")]).has(403, &[]);
     team.says("check", 11, "");
-    submit(&web, &form, "yes").has(200, &["Approved by alice", "Pushed."]);
+    submit(&web, &form, "yes").has(200, &["Approved by alice", "The remote has your decision."]);
     team.ok("check");
 
     let token = form.field("form");
@@ -94,7 +94,7 @@ fn only_what_the_page_has_shown_is_signed() {
     );
     let form = approval_form(&web).has(200, &["This withdraws your rejection"]);
     let fields = [("form", &*token), ("name", "one"), ("digests", &form.field("digests"))];
-    web.post("/request/approve", &fields).has(200, &["Pushed."]);
+    web.post("/request/approve", &fields).has(200, &["The remote has your decision."]);
     team.ok("check");
 }
 

@@ -10,6 +10,7 @@ use countersign_gate::Refusal;
 use countersign_gate::request::{
     AuthorDoubt, ExaminedPlan, Mergeable, Objection, PlanObjection, UncoveredFile,
 };
+use countersign_gate::standing::StandingError;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
 
@@ -124,10 +125,10 @@ impl PullRequestCheck {
             Objection::IdleStanding { name, error } => {
                 let name = shell_quote(name);
                 let message = format!("auto-approval rule {name} is not in force: {error}");
+                let is_of_other_policy = matches!(error, StandingError::OtherPolicy);
+                let cause = "the configuration of the protected branch counts, so merge a change of it first";
                 WorkflowError::new(Code::ApprovalRequired, message)
-                    .because(
-                        "the configuration of the protected branch counts, so merge a change of it first",
-                    )
+                    .because_all(is_of_other_policy.then_some(cause))
                     .hint(manage::hint(error, &name))
             }
             Objection::Unverifiable(files) => self.explain_unverifiable(files),
