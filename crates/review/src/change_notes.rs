@@ -219,16 +219,23 @@ fn takeovers(change: &Change, detail: Detail) -> Vec<Line> {
 pub(super) fn dependents(gone: &[&ResourceId], users: &[&ResourceId], detail: Detail) -> Vec<Line> {
     // Records are in no cluster.
     let gone = Vec::from_iter(gone.iter().copied().filter(|id| Record::of(id).is_none()));
+    // The name `*` stands for all objects of a kind, and the plan may change any of those.
+    let (kinds, users): (Vec<&ResourceId>, Vec<_>) = users.iter().partition(|id| id.name == "*");
     let verb = if users.len() == 1 { "does" } else { "do" };
     let all = [
         ("Also deletes ", gone.as_slice(), ".".to_owned()),
-        ("Used by ", users, format!(", which {verb} not change.")),
+        ("Used by ", users.as_slice(), format!(", which {verb} not change.")),
     ];
     let line = |(start, ids, end): (&str, &[&ResourceId], String)| {
         let ids = comma_list(ids, detail, |id| Span::Object((*id).clone()));
         [vec![Span::text(start)], ids, vec![Span::text(end)]].concat()
     };
-    all.into_iter().filter(|(_, ids, _)| !ids.is_empty()).map(line).collect()
+    let mut lines = Vec::from_iter(all.into_iter().filter(|(_, ids, _)| !ids.is_empty()).map(line));
+    if !kinds.is_empty() {
+        let names = comma_list(&kinds, detail, |id| Span::name(&id.kind));
+        lines.push([vec![Span::text("Can affect any object of: ")], names].concat());
+    }
+    lines
 }
 
 /// Names the clients that a NetworkPolicy stops admitting. Another policy may still admit them.

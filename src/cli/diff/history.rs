@@ -114,7 +114,7 @@ fn print(history: &History, session: &mut Session<'_, '_>) {
     if !history.missing_downloads.is_empty() {
         let sources = list(&history.missing_downloads);
         session.warn(&format!(
-            "With `--download`, fewer effects are unknown. Not downloaded: {sources}"
+            "With `--download`, fewer effects are unknown. Not downloaded from {sources}"
         ));
     }
 }

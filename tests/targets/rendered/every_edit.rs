@@ -122,3 +122,28 @@ fn the_first_line_gives_no_place_to_a_file_that_nothing_deploys() {
     let text = review(&team, "sed -i s/one/two/ unused/b.yaml");
     assert!(text.starts_with("Changes 2 source files, partly in prod."), "{text}");
 }
+
+#[test]
+fn a_second_definition_in_a_plain_directory_is_said_to_be_text() {
+    let team = without_project(&[
+        ("app/a.yaml", &config_map("a")),
+        ("app/east/web.yaml", WEB),
+        ("app/west/web.yaml", WEB),
+    ]);
+    let text =
+        review(&team, "sed -i s/1.0/1.1/ app/east/web.yaml; sed -i s/1.0/2.0/ app/west/web.yaml");
+    assert!(text.contains("Read only as text: app/west/web.yaml, which has another"), "{text}");
+    assert!(text.contains("web:2.0") && text.contains("Policies pass on what was read."), "{text}");
+}
+
+#[test]
+fn a_file_that_moves_out_of_an_application_is_not_printed_as_new() {
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("app/a.yaml", &config_map("a")),
+        ("app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "mkdir unused; git mv app/web.yaml unused/");
+    assert!(text.contains("Moved: app/web.yaml -> unused/web.yaml"), "{text}");
+    assert!(text.contains("Deployment shop/web") && !text.contains("New source"), "{text}");
+}

@@ -32,7 +32,7 @@ fn a_deleted_patch_of_a_missing_download_is_text_and_passes_no_threshold() {
             text.contains("-kind: PersistentVolumeClaim") && !text.contains("DATA-LOSS"),
             "{text}"
         );
-        assert!(text.contains("Not downloaded: https://git.example/vendor"), "{text}");
+        assert!(text.contains("Not downloaded from https://git.example/vendor"), "{text}");
         assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
     }
 }

@@ -140,7 +140,7 @@ fn leaves(value: &Value, name: &str) -> BTreeSet<String> {
 fn keys(old: &[Value], new: &[Value]) -> [Vec<Option<String>>; 2] {
     let of = |member: &str| {
         [old, new].map(|items| -> Vec<Option<String>> {
-            items.iter().map(|item| key_text(item.get(member)?)).collect()
+            items.iter().map(|item| key_of(item, member)).collect()
         })
     };
     let is_unique = |keys: &Vec<Option<String>>| {
@@ -150,6 +150,13 @@ fn keys(old: &[Value], new: &[Value]) -> [Vec<Option<String>>; 2] {
     let found = candidates
         .find(|both| both.iter().flatten().any(Option::is_some) && both.iter().all(is_unique));
     found.unwrap_or_else(|| [vec![None; old.len()], vec![None; new.len()]])
+}
+
+/// A bare number as an id would read as a position.
+fn key_of(item: &Value, member: &str) -> Option<String> {
+    let value = item.get(member)?;
+    let is_numeric_id = value.is_number() && member.eq_ignore_ascii_case("id");
+    key_text(value).map(|text| if is_numeric_id { format!("{member}={text}") } else { text })
 }
 
 /// A string or number that is short enough to name something.

@@ -298,7 +298,7 @@ pub(super) fn unexplained<'e>(
     let may_publish_secret = context.masker.is_some()
         && entries.iter().any(|entry| entry.first.change.resource.is_secret());
     let mut edits = Vec::from_iter(
-        files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values, may_publish_secret)),
+        files.iter().filter_map(|(_, of_plans)| combine(of_plans, &values, context)),
     );
     // The fields that a rendered edit explains cannot stand for an equal edit of another file too.
     edits.sort_by_key(|(_, reading)| *reading != Reading::Cause);
@@ -374,14 +374,15 @@ fn split_hunks(lines: &[DiffLine]) -> Vec<&[DiffLine]> {
 fn combine<'e>(
     of_plans: &[&'e Edit],
     values: &RowValues,
-    may_publish_secret: bool,
+    context: ChangeContext<'_>,
 ) -> Option<(&'e Edit, Reading)> {
     let has = |reading| of_plans.iter().any(|edit| edit.reading == reading);
     // An unknown effect has the most context.
     let edit = *of_plans.iter().max_by_key(|edit| edit.diff.lines.len())?;
     // The values of other environments get nearly the same edit, though nothing may read them. And the
-    // settings of a new file may only have moved there, so that the rows have them as removed.
-    let has_settings = edit.changes_values() || (edit.adds_data() && !may_publish_secret);
+    // settings of a new file may only have moved there, so that the rows have them as removed. A comment
+    // or a log leaves those out, because the file may have a secret that no rule finds.
+    let has_settings = edit.changes_values() || (edit.adds_data() && context.masker.is_none());
     let has_unread_value = has_settings && values.lack_new_text_of(edit.whole_lines());
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)

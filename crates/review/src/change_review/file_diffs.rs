@@ -17,8 +17,14 @@ const MAX_DIFF_LINES: usize = 400;
 /// With more pairs of a deleted and a new file than this, moves are not looked for.
 const MAX_COMPARISONS: usize = 10_000;
 
-pub(super) fn arrange(edits: &[Edit], detail: Detail) -> Vec<FileDiff> {
-    let moves = find_moves(edits);
+/// `all` also has the edits that rows explain. Such a file is named only if its content moves to a new one.
+pub(super) fn arrange<'e>(
+    edits: &'e [Edit],
+    all: impl IntoIterator<Item = &'e Edit>,
+    detail: Detail,
+) -> Vec<FileDiff> {
+    let mut moves = find_moves(edits);
+    moves.extend(moves_from_explained(edits, all, &moves));
     let moved: HashSet<&String> = moves.iter().flatten().map(|edit| &edit.path).collect();
     let others = edits.iter().filter(|edit| !moved.contains(&edit.path));
 
@@ -129,6 +135,27 @@ fn find_moves(edits: &[Edit]) -> Vec<[&Edit; 2]> {
         }
     }
     moves
+}
+
+/// The new files among `shown` that are in no move yet, and equal a deleted file that is not shown.
+fn moves_from_explained<'e>(
+    shown: &'e [Edit],
+    all: impl IntoIterator<Item = &'e Edit>,
+    moves: &[[&Edit; 2]],
+) -> Vec<[&'e Edit; 2]> {
+    let digest = |edit: &Edit, is_new: bool| {
+        edit.content
+            .as_ref()
+            .filter(|content| content.is_new == is_new)
+            .map(|content| content.digest)
+    };
+    let shown_paths: HashSet<&String> = shown.iter().map(|edit| &edit.path).collect();
+    let explained = all.into_iter().filter(|edit| !shown_paths.contains(&edit.path));
+    let mut deleted: HashMap<_, _> =
+        explained.filter_map(|edit| Some((digest(edit, false)?, edit))).collect();
+    let moved: HashSet<&String> = moves.iter().map(|[_, new]| &new.path).collect();
+    let others = shown.iter().filter(|edit| !moved.contains(&edit.path));
+    others.filter_map(|new| Some([deleted.remove(&digest(new, true)?)?, new])).collect()
 }
 
 /// Compares the lines themselves, because what stands for a hidden one differs by its side.

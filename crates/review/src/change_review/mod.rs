@@ -156,13 +156,13 @@ impl<'c> ChangeReview<'c> {
         }
         let entries = rows::merge_places(&plans, &places);
         let rows = releases::nest(rows::rows(&entries, &places, context.detail));
-        let ShownEdits { mut edits, comments } =
-            edits::unexplained(plans.iter().flat_map(|plan| &plan.edits), &entries, context);
+        let all_edits = || plans.iter().flat_map(|plan| &plan.edits);
+        let ShownEdits { mut edits, comments } = edits::unexplained(all_edits(), &entries, context);
         edits.extend(edits::unplanned(context.unplanned_edits, context));
         let mut sources = distinct_sources(&plans);
-        sources.extend(file_diffs::arrange(&edits, context.detail));
+        sources.extend(file_diffs::arrange(&edits, all_edits(), context.detail));
         let workflows = edits::unplanned(context.workflow_edits, context);
-        sources.extend(file_diffs::arrange(&workflows, context.detail));
+        sources.extend(file_diffs::arrange(&workflows, [], context.detail));
         let mut unread = places.merge(plans.iter().map(|plan| plan.unread.clone()));
         unread.extend(unread::missing_downloads(&plans, context).map(Placed::everywhere));
 

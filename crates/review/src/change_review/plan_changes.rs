@@ -106,6 +106,15 @@ impl<'p> PlanChanges<'p> {
             errors: refusals::errors(effect),
         };
         plan.unread.extend(kept_definitions);
+        for (path, id) in unread::further_definitions(effect) {
+            plan.first_unread.get_or_insert_with(|| Span::name(&path));
+            plan.unread.push(vec![
+                Span::text("Read only as text: "),
+                Span::name(&path),
+                Span::text(", which has another definition of "),
+                Span::Object(without_namespace(id)),
+            ]);
+        }
         plan.unread.extend(unread::uncompared_note(effect, &items, uncompared));
         if context.environments_are_guessed && is_draft_of_target && !effect.target.is_entry_point()
         {

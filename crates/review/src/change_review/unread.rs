@@ -1,11 +1,13 @@
 //! Tells of the parts of a plan that could not be built. Policies count their objects as deleted,
 //! and a review must not read as if they were.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::build_gap::{BuildGap, GapCause, explain_reason};
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
+use countersign_manifest::document::json::text;
 
 use super::noise::Omission;
 use super::object::{ObjectChange, Part, Risk, short_id};
@@ -93,6 +95,25 @@ pub(super) fn lines(
         lines.push(line);
     }
     lines
+}
+
+/// The edited plain files that define an object which another edited file has too, each with that object.
+/// A plan has only one definition as the object, and the others as the content of their files.
+pub(super) fn further_definitions(effect: &Effect) -> Vec<(String, &ResourceId)> {
+    let objects = effect.changes.iter().map(|change| &change.id);
+    let objects = HashMap::<_, _>::from_iter(objects.map(|id| ([id.kind.as_str(), &id.name], id)));
+    let find = |change: &Change| {
+        let path = edited_file::path_of(&change.id)?;
+        let content = change.after.get("content")?;
+        let mut documents =
+            content.as_array().map_or(std::slice::from_ref(content), Vec::as_slice).iter();
+        let id = documents.find_map(|one| {
+            objects.get(&[text(one, "/kind"), text(one, "/metadata/name")]).copied()
+        })?;
+        Some((effect.target.path_in_project(&path), id))
+    };
+    let is_plain = effect.target.unrendered_folder().is_some();
+    effect.changes.iter().filter(|_| is_plain).filter_map(find).collect()
 }
 
 /// The gaps of the old side that the change closes or narrows, and not by deleting their applications.
@@ -268,11 +289,14 @@ pub(super) fn missing_downloads(
 ) -> Option<Line> {
     let users = plans.iter().flat_map(|plan| &plan.awaiting_download);
     let users = group_by(users.map(|name| (name, ())));
-    let mut line = vec![Span::text("Not downloaded: ")];
+    let mut line = vec![Span::text("Not downloaded")];
     match context.missing_downloads {
         [] if users.is_empty() => return None,
-        [] => line.push(Span::text("a chart or base")),
-        sources => line.extend(comma_list(sources, context.detail, |source| Span::name(source))),
+        [] => line.push(Span::text(": a chart or base")),
+        owners => {
+            line.push(Span::text(" from "));
+            line.extend(comma_list(owners, context.detail, |owner| Span::name(owner)));
+        }
     }
     if !users.is_empty() {
         line.push(Span::text(", for "));

@@ -56,6 +56,12 @@ fn the_statements_of_a_policy_are_matched_and_their_lists_are_sets() {
 }
 
 #[test]
+fn a_numeric_id_does_not_read_as_a_position() {
+    let panels = |title: &str| json!([{"id": 7, "title": "a"}, {"id": 1, "title": title}]);
+    assert_eq!(shown(panels("b"), panels("c")), ["a[id=1].title  b -> c"]);
+}
+
+#[test]
 fn the_arguments_of_a_function_in_a_policy_keep_their_order() {
     let of = |a: &str, b: &str| json!({"Statement": [{"Effect": "Allow", "Resource": {"Fn::If": ["prod", a, b]}}]});
     let lines = shown(of("mine", "*"), of("*", "mine"));

@@ -216,6 +216,17 @@ fn what_goes_with_a_deleted_object_is_not_said_to_stay() {
 }
 
 #[test]
+fn a_whole_kind_is_not_said_to_stay_as_it_is() {
+    let webhook = "admissionregistration.k8s.io/ValidatingWebhookConfiguration//check";
+    let edges = [("x.example/rules//*", webhook, "admits")];
+    let text = text(&plan(&[(webhook, true)], &edges));
+    assert!(
+        text.contains("Can affect any object of: rules") && !text.contains("Used by"),
+        "{text}"
+    );
+}
+
+#[test]
 fn what_a_deferred_change_waits_for_is_said_in_words() {
     let deployment = "apps/Deployment/shop/web";
     for (by, because, told) in [
