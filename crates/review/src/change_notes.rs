@@ -146,10 +146,14 @@ pub(super) fn object(
     if !(change.replace_paths.is_empty() || (in_tree && hook::is_made_anew(&change.after))) {
         let replaced = change.actions == [Step::Delete, Step::Create] && !is_refused;
         let of_stack = change.id.group == STACK_GROUP;
+        let is_left_to_deployer = in_tree && change.preview.state == PreviewState::Local;
         let (before, behind) = match (replaced, of_stack) {
             (true, true) => {
                 let behind = ", which cannot be changed in place; then the old one is deleted.";
                 ("Recreated because of ", behind)
+            }
+            (true, false) if is_left_to_deployer => {
+                ("Must be recreated because of ", ", which cannot be changed in place.")
             }
             (true, false) => {
                 ("Deleted and recreated because of ", ", which cannot be changed in place.")
@@ -164,8 +168,7 @@ pub(super) fn object(
         line.extend(pointers(&change.replace_paths, detail));
         line.push(Span::text(behind));
         notes.push(line);
-        let is_planned = change.preview.state == PreviewState::Local;
-        if in_tree && is_planned {
+        if is_left_to_deployer {
             notes.push(vec![Span::text(REPLACED_BY_DEPLOYER)]);
         }
     }

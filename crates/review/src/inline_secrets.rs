@@ -4,6 +4,7 @@
 //! a new or lost value that no diff shows may be such a copy. Only applications hide them, so that an
 //! author cannot hide the text of a rendered object.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashSet};
 use std::ops::Range;
 
@@ -13,13 +14,11 @@ use countersign_manifest::document::json::walk_with_pointers;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::secrets;
 use countersign_project::custody::masked::Masker;
+use countersign_project::secrets::declared::MIN_CHART_VALUE_LENGTH;
 use countersign_project::secrets::values::is_common;
 use serde_json::Value;
 
 use crate::built::is_application;
-
-/// A shorter value is a part of many others by chance.
-const MIN_LENGTH: usize = 4;
 
 /// The lines of those values.
 #[derive(Debug, Default)]
@@ -50,18 +49,22 @@ impl InlineSecrets {
             let edited = old.symmetric_difference(&new).map(|(_, line)| line);
             let hidden = edited.filter(|line| !shown.contains(line.as_str()));
             found.extend(
-                hidden.filter(|line| line.len() >= MIN_LENGTH && !is_common(line)).cloned(),
+                hidden
+                    .filter(|line| line.len() >= MIN_CHART_VALUE_LENGTH && !is_common(line))
+                    .cloned(),
             );
         }
         Self(found)
     }
 
     /// An application with placeholders for them.
-    pub(super) fn hide(&self, application: &Value, masker: &Masker) -> Value {
-        let mut hidden = application.clone();
+    pub(super) fn hide<'v>(&self, application: &'v Value, masker: &Masker) -> Cow<'v, Value> {
+        let mut hidden = Cow::Borrowed(application);
         for (path, text) in values_for_helm(application) {
             let ranges = self.ranges_in(&text);
-            if let Some(value) = hidden.pointer_mut(path.as_str()).filter(|_| !ranges.is_empty()) {
+            if !ranges.is_empty()
+                && let Some(value) = hidden.to_mut().pointer_mut(path.as_str())
+            {
                 *value = masker.hide_ranges(&text, ranges).into();
             }
         }

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use countersign_manifest::document::effect::{Change, Effect, Renderer};
 use countersign_manifest::document::json::{list, text, walk_with_pointers};
-use countersign_manifest::kustomization::{is_within, resolve, resources, split};
-use countersign_manifest::object::is_kustomization_name;
+use countersign_manifest::kustomization::{resolve, split};
 use countersign_project::config::DirectoryTarget;
 use countersign_project::environment_names::environment_of_folder;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
@@ -21,25 +20,11 @@ pub(super) fn assumptions(
         about_installer(target, files),
         about_release(target, files),
         about_namespace(target, effect, files),
+        about_tag(target, files),
     ]
     .into_iter()
     .flatten()
     .collect()
-}
-
-/// The directories of bases that kustomizations elsewhere include, each with one of those bases.
-pub(super) fn directories_of_bases(files: &RepositoryFiles) -> BTreeMap<String, String> {
-    let mut found = BTreeMap::new();
-    for path in files.paths().filter(|path| is_kustomization_name(split(path).1)) {
-        let document = files.document(path);
-        for base in resources(&document).filter_map(|entry| resolve(split(path).0, entry)) {
-            let parent = split(&base).0.to_owned();
-            if !files.contains(&base) && !parent.is_empty() && !is_within(path, &parent) {
-                found.insert(parent, base);
-            }
-        }
-    }
-    found
 }
 
 /// A kustomization that nothing includes may be a base out of use, if overlays include those beside it.
@@ -51,6 +36,23 @@ pub(super) fn about_unused_base(
     let neighbor = directories_of_bases.get(split(directory).0)?;
     environment_of_folder(directory).is_none().then(|| {
         format!("{directory}/ is deployed by itself; no overlay includes it, unlike {neighbor}/")
+    })
+}
+
+/// A cluster whose FluxInstance follows a tag gets a change later than those that follow the branch.
+fn about_tag(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
+    if target.render != Some(Renderer::Flux) {
+        return None;
+    }
+    let directory = target.path.prefix();
+    let mut manifests = files.paths().filter(|path| {
+        split(path).0 == target.path.as_str()
+            && files.text(path).is_some_and(|text| text.contains("refs/tags/"))
+    });
+    manifests.find_map(|path| {
+        let document = files.document(path);
+        let tag = text(&document, "/spec/sync/ref").strip_prefix("refs/tags/")?;
+        Some(format!("the tag {tag}, which {directory} follows, is moved to this change"))
     })
 }
 

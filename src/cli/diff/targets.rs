@@ -16,7 +16,7 @@ use countersign_project::config::{Config, Exclude, Target};
 use countersign_project::environment_names::{environment_in, or_default};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::discovery::builds::is_sample;
+use countersign_render::discovery::builds::{directories_of_bases, is_sample};
 use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 use countersign_setup::init::default_not_deployed;
@@ -82,7 +82,7 @@ impl Discovered {
     /// Adds what the search has to say.
     pub(super) fn report_to(self, diff: &mut Diff) {
         let mut lone_charts = BTreeSet::new();
-        let bases = LazyCell::new(|| installers::directories_of_bases(&self.files));
+        let bases = LazyCell::new(|| directories_of_bases(&self.files));
         for plan in diff.drafts.iter().map(|draft| draft.plan.document()) {
             let proposal = &plan.proposal;
             if let Ok(target) = self.config.target(&proposal.environment, &proposal.target)

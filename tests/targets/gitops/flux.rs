@@ -69,8 +69,12 @@ fn an_unset_variable_is_empty_only_for_an_older_flux() {
     for (version, is_refused) in [("2.8.x", false), ("2.9.0", true), ("2.x", true)] {
         let instance =
             object("FluxInstance", "flux", &format!("distribution: {{version: {version}}}"));
-        let objects = Fixture::new(Renderer::Flux).deploy(&[root.clone(), instance]);
-        assert_eq!(unknown(&objects).contains("UNSET is not set"), is_refused, "{version}");
+        let spec =
+            format!("{{url: 'oci://ghcr.io/fluxcd/flux-manifests', ref: {{tag: v{version}}}}}");
+        for flux in [instance, object("OCIRepository", "flux", &spec)] {
+            let objects = Fixture::new(Renderer::Flux).deploy(&[root.clone(), flux]);
+            assert_eq!(unknown(&objects).contains("UNSET is not set"), is_refused, "{version}");
+        }
     }
 }
 

@@ -235,12 +235,14 @@ proptest! {
         }
         // Nothing tells whether a base that no overlay includes is deployed, so the review says what it assumes.
         let is_unused = |name: &&str| repository.overlays.iter().all(|overlay| !overlay.applications.contains(name));
-        let mut unused = APPLICATIONS.into_iter().filter(is_unused);
-        if unused.any(|name| review.contains(&format!("Assumed: apps/{name}/ is deployed by itself"))) {
-            return Ok(());
-        }
-        // Nothing is invented.
-        prop_assert_eq!(&reported(&team), &changed, "{}", review);
+        let is_assumed = |name: &&str| review.contains(&format!("Assumed: apps/{name}/ is deployed by itself"));
+        let assumed = Vec::from_iter(APPLICATIONS.into_iter().filter(is_unused).filter(is_assumed));
+        // Nothing else is invented.
+        let mut reported = reported(&team);
+        let of_assumed_bases = Vec::from_iter(reported.extract_if(.., |(_, object)| {
+            assumed.iter().any(|name| object.contains(name))
+        }));
+        prop_assert_eq!(&reported, &changed, "{}", review);
         for word in review.split([' ', '\n', ',', ':']).filter(|word| word.contains('/') && word.ends_with(".yaml")) {
             prop_assert!(files.contains_key(word), "{word}\n{review}");
         }
@@ -250,7 +252,8 @@ proptest! {
         }
         // The first line has the worst effect, and all environments.
         let first = review.lines().next().unwrap();
-        let loses_claim = before.keys().any(|key| !after.contains_key(key));
+        let loses_claim = before.keys().any(|key| !after.contains_key(key))
+            || of_assumed_bases.iter().any(|(_, object)| object.ends_with("-uploads"));
         prop_assert_eq!(first.starts_with("DATA-LOSS"), loses_claim, "{}", review);
         let environments: BTreeSet<&str> = changed.iter().map(|(environment, _)| environment.as_str()).collect();
         let named = Vec::from_iter(ENVIRONMENTS.into_iter().filter(|name| first.contains(name)));

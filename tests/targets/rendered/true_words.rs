@@ -30,6 +30,50 @@ fn an_edit_that_argo_cd_ignores_is_only_a_possible_outage() {
 }
 
 #[test]
+fn an_ignored_field_softens_only_its_own_alarm_and_is_not_refused() {
+    let ignoring = "spec: {syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}, \
+        ignoreDifferences: [{group: '*', kind: '*', jsonPointers: [/metadata/labels], \
+        jqPathExpressions: [.spec.replicas, .spec.storageClassName]}], ";
+    let root = application("path: app").replace("spec: {", ignoring);
+    let claim = CLAIM.replace("spec: {", "spec: {storageClassName: slow, ");
+    let team = without_project(&[
+        ("root/app.yaml", &root),
+        ("app/web.yaml", WEB),
+        ("app/claim.yaml", &claim),
+    ]);
+    for (edits, start) in [
+        ("-e 's/replicas: 2/replicas: 0/' -e s/web:1/web:2/", "OUTAGE (possible)"),
+        ("-e s/slow/fast/ -e s/1Gi/2Gi/", "DATA-LOSS (possible)"),
+        ("-e s/slow/fast/ -e s/WriteOnce/WriteMany/", "WILL NOT APPLY"),
+    ] {
+        let text = review(&team, &format!("git checkout -q .; sed -i {edits} app/*"));
+        assert!(text.starts_with(start) && text.contains("is not updated by Argo CD"), "{text}");
+        assert!(!text.contains("storageClassName: is immutable"), "{text}");
+    }
+}
+
+#[test]
+fn a_cluster_that_follows_a_tag_is_said_to() {
+    for (reference, is_tag) in [("refs/tags/live", true), ("refs/heads/main", false)] {
+        let instance = format!(
+            "apiVersion: fluxcd.controlplane.io/v1\nkind: FluxInstance\nmetadata: {{name: flux, namespace: flux-system}}\n\
+             spec: {{sync: {{kind: GitRepository, url: 'https://git.example/shop', ref: {reference}, path: cluster}}}}\n"
+        );
+        let team = without_project(&[
+            ("cluster/flux.yaml", &instance),
+            ("cluster/app.yaml", FLUX),
+            ("app/web.yaml", WEB),
+        ]);
+        let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+        assert_eq!(
+            text.contains("Assumed: the tag live, which cluster/ follows"),
+            is_tag,
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn a_namespace_that_cannot_be_deleted_loses_no_data() {
     for (name, is_lost) in [("default", false), ("kube-system", false), ("shop", true)] {
         let namespace = format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
@@ -294,4 +338,14 @@ fn a_new_policy_that_allows_everything_cuts_off_no_relabelled_pod() {
         let text = review(&team, &format!("git checkout -q app/web.yaml; {relabel}"));
         assert_eq!(text.starts_with("OUTAGE"), is_outage, "{text}");
     }
+}
+
+#[test]
+fn a_new_policy_exposes_no_relabelled_client() {
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", WEB)]);
+    let policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: db, namespace: shop}\n\
+        spec: {podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: web}}}]}]}\n";
+    team.write("app/policy.yaml", policy);
+    let text = review(&team, "sed -i 's/{labels: {app: web/&, version: two/' app/web.yaml");
+    assert!(text.contains("Deployment shop/web") && !text.contains("exposure"), "{text}");
 }

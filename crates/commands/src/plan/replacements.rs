@@ -26,7 +26,7 @@ pub(crate) fn plan_with_replacements(
 }
 
 /// The same for objects of a build. Without a project nobody decides, so those that their controller
-/// recreates are planned as the replacements that they will be.
+/// recreates, or leaves as they are, are planned as replacements and not as errors.
 pub(super) fn plan_built_with_replacements(
     mut proposal: Proposal,
     config: &Config,
@@ -38,8 +38,12 @@ pub(super) fn plan_built_with_replacements(
     let (mut allowed, mut refused) = (BTreeSet::<&Label>::new(), BTreeSet::new());
     for change in plan.document().effect.changes.iter().filter(|one| awaits_consent(one)) {
         let is_forbidden = annotation(&change.after, "countersign/replace") == Some("refused");
+        let is_never_sent =
+            change.replace_paths.iter().all(|field| origin.never_updates(&change.after, field));
+        let is_up_to_controller =
+            origin.recreates(&change.after) || (is_never_sent && !change.replace_paths.is_empty());
         let needs_no_consent = hook::is_made_anew(&change.after)
-            || (config.gitops.is_discovered && origin.recreates(&change.after));
+            || (config.gitops.is_discovered && is_up_to_controller);
         if !is_forbidden && (people_decide || needs_no_consent) {
             allowed.insert(&change.operation);
         } else {

@@ -63,6 +63,32 @@ pub struct PlanWarning {
     pub message: String,
 }
 
+/// Follows the field in a warning with the cause [`PlanWarningCause::IgnoredField`].
+const IS_IGNORED: &str = " is not updated by Argo CD, because of `ignoreDifferences`";
+
+impl PlanWarning {
+    /// The warning that the edit of a field is not applied.
+    pub fn for_ignored_field(subject: String, field: &str) -> Self {
+        let message = format!("{field}{IS_IGNORED}");
+        Self { cause: PlanWarningCause::IgnoredField, subject, message }
+    }
+
+    /// The JSON pointer of that field. The stored format has it only in the message.
+    pub fn ignored_field(&self) -> Option<&str> {
+        let field = self.message.strip_suffix(IS_IGNORED);
+        field.filter(|_| self.cause == PlanWarningCause::IgnoredField)
+    }
+}
+
+/// How an error or a warning names an object: `Deployment shop/web`.
+pub fn subject_of(kind: &str, namespace: &str, name: &str) -> String {
+    match namespace {
+        _ if kind.is_empty() || name.is_empty() => format!("{kind}{name}"),
+        "" => format!("{kind} {name}"),
+        _ => format!("{kind} {namespace}/{name}"),
+    }
+}
+
 /// The kinds of [`PlanWarning`].
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
@@ -85,4 +111,6 @@ pub enum PlanWarningCause {
     UndecryptedSecret,
     /// Flux or Argo CD leaves an edited object as it is.
     IgnoredEdit,
+    /// Argo CD updates an object, but leaves one of its edited fields as it is.
+    IgnoredField,
 }

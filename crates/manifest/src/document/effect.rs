@@ -9,7 +9,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-pub use super::apply_error::{ApplyError, ApplyErrorCause, PlanWarning, PlanWarningCause};
+pub use super::apply_error::{
+    ApplyError, ApplyErrorCause, PlanWarning, PlanWarningCause, subject_of,
+};
 use super::content::Content;
 use super::edited_file::{is_unknown_effect, path_of};
 pub use super::facts::{

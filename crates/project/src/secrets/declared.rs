@@ -18,7 +18,7 @@ const META_ARGUMENTS: [&str; 6] =
 /// The fields in which Flux, Argo CD and Kustomize hold the values of a chart.
 const VALUES_FIELDS: [&str; 4] = ["parameters", "values", "valuesInline", "valuesObject"];
 /// A shorter chart value says nothing by being equal to a value of a Secret.
-const MIN_CHART_VALUE_LENGTH: usize = 4;
+pub const MIN_CHART_VALUE_LENGTH: usize = 4;
 
 /// What the modules and the built Secrets of a repository declare secret.
 #[derive(Clone, Default)]

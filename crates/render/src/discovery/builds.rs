@@ -178,6 +178,23 @@ pub fn kustomized_paths(files: &RepositoryFiles) -> BTreeSet<String> {
     all.into_values().flat_map(|kustomization| kustomization.entries).collect()
 }
 
+/// The directories of bases that kustomizations elsewhere include, each with one of those bases.
+pub fn directories_of_bases(files: &RepositoryFiles) -> BTreeMap<String, String> {
+    let all = Kustomizations::read(files).by_folder;
+    let mut found = BTreeMap::new();
+    for kustomization in all.values() {
+        let folder = split(&kustomization.file).0;
+        let entries = kustomization::resources(&kustomization.document);
+        for base in entries.filter_map(|entry| resolve(folder, entry)) {
+            let parent = split(&base).0.to_owned();
+            if !files.contains(&base) && !parent.is_empty() && !is_within(folder, &parent) {
+                found.insert(parent, base);
+            }
+        }
+    }
+    found
+}
+
 struct Kustomization {
     file: String,
     document: Value,

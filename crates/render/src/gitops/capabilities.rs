@@ -143,6 +143,9 @@ pub(super) fn is_lenient_flux(object: &Value) -> bool {
             (Image::parse(image).tag.unwrap_or_default(), FIRST_STRICT_CONTROLLER)
         }
         ["FluxInstance", ..] => (object.text("spec/distribution/version"), FIRST_STRICT_FLUX),
+        ["OCIRepository", ..] if object.text("spec/url").ends_with("/fluxcd/flux-manifests") => {
+            (object.text("spec/ref/tag"), FIRST_STRICT_FLUX)
+        }
         _ => return false,
     };
     // The feature gate is an argument of the container, or a patch that adds one.

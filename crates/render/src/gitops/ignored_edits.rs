@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{PlanWarning, PlanWarningCause};
 use countersign_manifest::kustomization::first_document;
 use serde_json::{Value, json};
@@ -13,23 +14,25 @@ use super::application::{Application, Kind};
 use super::manifests::Layout;
 use super::pattern::{Wildcard, glob};
 use super::prune::has_flux_mark;
-use super::tree::join;
 use super::value::Fields;
+use crate::will_not_apply::{BuildReport, subject};
 
 const FLUX_PREFIX: &str = "kustomize.toolkit.fluxcd.io/";
 /// The labels and annotations by which a Kustomization leaves an existing object as it is.
 const FLUX_SETTINGS: [(&str, &str); 3] =
     [("ssa", "IfNotPresent"), ("ssa", "Ignore"), ("reconcile", "disabled")];
 
-/// An object of which no edited field is applied.
+/// The edit of an object, of which some or all fields are not applied.
 struct IgnoredEdit {
-    warning: PlanWarning,
+    warnings: Vec<PlanWarning>,
+    /// The fields that no sync updates. The empty pointer stands for all.
+    kept_fields: Vec<Pointer>,
     /// The Application that applies it all the same as soon as it syncs.
     waits_for: Option<String>,
 }
 
-/// One warning for each such object.
-pub(super) fn warnings(old: &Layout<'_>, new: &Layout<'_>) -> Vec<PlanWarning> {
+/// Adds the warnings for each such object, and its kept fields.
+pub(super) fn report(old: &Layout<'_>, new: &Layout<'_>, report: &mut BuildReport) {
     let mut ignored = Vec::new();
     let mut syncing = BTreeSet::new();
     for path in BTreeSet::from_iter(old.keys().chain(new.keys())) {
@@ -42,15 +45,22 @@ pub(super) fn warnings(old: &Layout<'_>, new: &Layout<'_>) -> Vec<PlanWarning> {
                 && let applications = [&old_owner.application, &owner.application]
                 && let Some(edit) = ignored_edit(applications, [&old_file.text, &file.text])
             {
-                ignored.push(edit);
-                continue;
+                let starts_sync = edit.warnings.iter().any(|one| one.ignored_field().is_some());
+                ignored.push((path, edit));
+                if !starts_sync {
+                    continue;
+                }
             }
         }
         let owners = sides.into_iter().flatten().flat_map(|(_, owners)| owners);
         syncing.extend(owners.map(|owner| owner.application.id()));
     }
-    ignored.retain(|edit| edit.waits_for.as_ref().is_none_or(|owner| !syncing.contains(owner)));
-    ignored.into_iter().map(|edit| edit.warning).collect()
+    for (path, edit) in ignored {
+        if edit.waits_for.is_none_or(|owner| !syncing.contains(&owner)) {
+            report.warnings.extend(edit.warnings);
+            report.kept_fields.insert(path.clone(), edit.kept_fields);
+        }
+    }
 }
 
 /// Both arguments have the old and the new side.
@@ -63,43 +73,90 @@ fn ignored_edit(owners: [&Application; 2], texts: [&String; 2]) -> Option<Ignore
     }
     let [before, after] = texts.map(|text| first_document(text.as_bytes()).ok().flatten());
     let (before, after) = before.zip(after)?;
-    let (message, waits_for) = if is_flux {
-        let is_set = |(name, value): &(&str, &str)| {
-            has_flux_mark(&after, &format!("{FLUX_PREFIX}{name}"), value)
-        };
-        let (name, value) = FLUX_SETTINGS.into_iter().find(is_set)?;
-        (format!("Flux does not update it, because of `{name}: {value}`"), None)
-    } else if !owners.iter().all(|side| ignores_all(side, &before, &after)) {
-        return None;
-    } else if owners.iter().all(|side| respects_ignored_fields(side)) {
-        ("Argo CD does not update it, because of `ignoreDifferences`".to_owned(), None)
-    } else {
-        let message = "Argo CD updates it only in a later sync, because of `ignoreDifferences`";
-        (message.to_owned(), Some(owner.id()))
+    if is_flux { ignored_by_flux(&after) } else { ignored_by_argo_cd(owners, before, after) }
+}
+
+fn ignored_by_flux(object: &Value) -> Option<IgnoredEdit> {
+    let is_set = |(name, value): &(&str, &str)| {
+        has_flux_mark(object, &format!("{FLUX_PREFIX}{name}"), value)
     };
-    let [kind, namespace, name] = after.identity();
-    let subject = format!("{kind} {}", join(namespace, name));
-    let warning = PlanWarning { cause: PlanWarningCause::IgnoredEdit, subject, message };
-    Some(IgnoredEdit { warning, waits_for })
+    let (name, value) = FLUX_SETTINGS.into_iter().find(is_set)?;
+    let message = format!("Flux does not update it, because of `{name}: {value}`");
+    let warnings = vec![warning(object, message)];
+    Some(IgnoredEdit { warnings, kept_fields: vec![Pointer::default()], waits_for: None })
+}
+
+fn ignored_by_argo_cd(
+    owners: [&Application; 2],
+    before: Value,
+    after: Value,
+) -> Option<IgnoredEdit> {
+    let [old_fields, new_fields] = owners.map(|owner| ignored_fields(owner, &after));
+    let mut fields = Vec::from_iter(old_fields.intersection(&new_fields).cloned());
+    fields.retain(|field| before.pointer(field.as_str()) != after.pointer(field.as_str()));
+    let is_respected = owners.iter().all(|side| respects_ignored_fields(side));
+    let is_all = without(&fields, before) == without(&fields, after.clone());
+    let warnings = match (is_all, is_respected) {
+        _ if fields.is_empty() => return None,
+        (false, false) => return None,
+        (false, true) => {
+            let of_field =
+                |field: &Pointer| PlanWarning::for_ignored_field(subject(&after), field.as_str());
+            fields.iter().map(of_field).collect()
+        }
+        (true, true) => {
+            let message = "Argo CD does not update it, because of `ignoreDifferences`";
+            vec![warning(&after, message.to_owned())]
+        }
+        (true, false) => {
+            let message = "Argo CD updates it only in a later sync, because of `ignoreDifferences`";
+            let [_, owner] = owners;
+            let warnings = vec![warning(&after, message.to_owned())];
+            return Some(IgnoredEdit {
+                warnings,
+                kept_fields: Vec::new(),
+                waits_for: Some(owner.id()),
+            });
+        }
+    };
+    Some(IgnoredEdit { warnings, kept_fields: fields, waits_for: None })
+}
+
+fn warning(object: &Value, message: String) -> PlanWarning {
+    PlanWarning { cause: PlanWarningCause::IgnoredEdit, subject: subject(object), message }
 }
 
 fn respects_ignored_fields(owner: &Application) -> bool {
     owner.spec().texts("syncPolicy/syncOptions").contains(&"RespectIgnoreDifferences=true")
 }
 
-/// Whether two versions of an object are equal without the `jsonPointers` that their Application ignores.
-fn ignores_all(owner: &Application, before: &Value, after: &Value) -> bool {
-    let rules = owner.spec().list("ignoreDifferences").iter().filter(|rule| selects(rule, after));
-    let mut sides = [before.clone(), after.clone()];
-    for pointer in rules.flat_map(|rule| rule.texts("jsonPointers")) {
-        let removal = json!([{"op": "remove", "path": pointer}]);
-        let Ok(patch) = serde_json::from_value::<json_patch::Patch>(removal) else { continue };
-        for side in &mut sides {
-            let _the_field_may_be_absent = json_patch::patch(side, &patch);
+/// The fields of an object that its Application ignores, as far as they are named by plain paths.
+fn ignored_fields(owner: &Application, object: &Value) -> BTreeSet<Pointer> {
+    let mut fields = BTreeSet::new();
+    for rule in owner.spec().list("ignoreDifferences").iter().filter(|rule| selects(rule, object)) {
+        fields.extend(rule.texts("jsonPointers").into_iter().filter_map(|text| text.parse().ok()));
+        fields.extend(rule.texts("jqPathExpressions").into_iter().filter_map(plain_jq_path));
+    }
+    fields
+}
+
+/// Reads `.spec.replicas`, and no expression that needs jq.
+fn plain_jq_path(expression: &str) -> Option<Pointer> {
+    let mut names = expression.strip_prefix('.')?.split('.');
+    names.try_fold(Pointer::default(), |outer, name| {
+        let is_plain = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphabetic());
+        is_plain.then(|| outer.join(name))
+    })
+}
+
+fn without(fields: &[Pointer], mut object: Value) -> Value {
+    for field in fields {
+        let removal = json!([{"op": "remove", "path": field}]);
+        if let Ok(patch) = serde_json::from_value::<json_patch::Patch>(removal) {
+            let _the_field_may_be_absent = json_patch::patch(&mut object, &patch);
         }
     }
-    let [before, after] = sides;
-    before == after
+    object
 }
 
 fn selects(rule: &Value, object: &Value) -> bool {

@@ -347,7 +347,7 @@ impl Engine {
         let mut report = super::faults::report(&old, &changed, &new_files);
         if self.setup.reads_more {
             super::faults::report_undecrypted_secrets(&old_files, &new_files, &mut report);
-            report.warnings.extend(super::ignored_edits::warnings(&old_files, &new_files));
+            super::ignored_edits::report(&old_files, &new_files, &mut report);
         }
         let unreleased =
             |node: &&Node| super::faults::unreleased_chart(node, &before.tree, &after.tree);

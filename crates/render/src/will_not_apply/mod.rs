@@ -7,9 +7,10 @@ mod git_files;
 mod sources;
 mod unfit_objects;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{
     ApplyError, ApplyErrorCause, ComparedSecret, Effect, PlanWarning,
 };
@@ -21,6 +22,7 @@ use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
 pub use self::git_files::GitFiles;
+pub(crate) use self::objects::subject;
 use self::sources::Sources;
 use crate::gitops::{Demand, forces_replacement, path_of};
 use crate::{Manifests, RenderError};
@@ -46,6 +48,8 @@ pub struct BuildReport {
     pub(crate) other_objects: Vec<String>,
     /// The built files whose controller deletes an object that it cannot update, and creates it again.
     pub(crate) forced: BTreeSet<String>,
+    /// By built file, the edited fields that its controller leaves as they are.
+    pub(crate) kept_fields: BTreeMap<String, Vec<Pointer>>,
     /// The values of the built Secrets, which no message may have.
     pub(crate) secret_values: BTreeSet<String>,
     /// The applications that were built beyond an outline; `None` if everything was built.
@@ -87,6 +91,12 @@ impl Origin {
             || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
             || forces_replacement(object)
             || self.report.forced.contains(&path_of(object))
+    }
+
+    /// Whether the edit of a field is never sent to the cluster.
+    pub fn never_updates(&self, object: &Value, field: &Pointer) -> bool {
+        let kept = self.report.kept_fields.get(&path_of(object));
+        kept.is_some_and(|kept| kept.iter().any(|outer| field.is_within(outer)))
     }
 }
 

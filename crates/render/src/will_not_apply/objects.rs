@@ -6,7 +6,7 @@ use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{
-    ApplyError, ApplyErrorCause, Change, Effect, PlanWarning, PlanWarningCause,
+    ApplyError, ApplyErrorCause, Change, Effect, PlanWarning, PlanWarningCause, subject_of,
 };
 use countersign_manifest::document::json::{all_strings, text};
 use countersign_manifest::document::operation::Consent;
@@ -113,6 +113,7 @@ impl Examiner<'_> {
         }
         if replace == Consent::Refused && form != Form::Patch && !self.origin.recreates(object) {
             let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
+            let changed = changed.filter(|path| !self.origin.never_updates(object, path));
             refusals.extend(changed.map(|path| immutable_field(path, &change.before)));
             refusals.extend(schema::moved_volume(&change.before, object));
             if change.replace_paths.is_empty() && self.edits_immutable_secret(change) {
@@ -432,13 +433,10 @@ pub(super) fn warning(object: &Value, effect: &str, mismatch: &Mismatch) -> Plan
     }
 }
 
-fn subject(object: &Value) -> String {
-    let (kind, name) = (text(object, "/kind"), text(object, "/metadata/name"));
-    match text(object, "/metadata/namespace") {
-        _ if kind.is_empty() || name.is_empty() => format!("{kind}{name}"),
-        "" => format!("{kind} {name}"),
-        namespace => format!("{kind} {namespace}/{name}"),
-    }
+pub(crate) fn subject(object: &Value) -> String {
+    let [kind, namespace, name] =
+        ["/kind", "/metadata/namespace", "/metadata/name"].map(|field| text(object, field));
+    subject_of(kind, namespace, name)
 }
 
 fn describe(Mismatch { pointer, message, hint, .. }: &Mismatch) -> String {

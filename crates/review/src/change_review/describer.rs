@@ -10,6 +10,7 @@ use countersign_plan::built::{is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::annotation;
 
+use super::ignored_edits::IgnoredEdits;
 use super::noise::{NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
 use super::{ChangeContext, bulk, edits, hooks, new_object, variables};
@@ -26,6 +27,7 @@ pub(super) struct Describer<'d> {
     context: ChangeContext<'d>,
     masker: Option<&'d PageMasker>,
     noise: NoiseFilter,
+    ignored_edits: IgnoredEdits<'d>,
 }
 
 impl<'d> Describer<'d> {
@@ -34,7 +36,9 @@ impl<'d> Describer<'d> {
         context: ChangeContext<'d>,
         masker: Option<&'d PageMasker>,
     ) -> Self {
-        Self { page, context, masker, noise: NoiseFilter::new(&page.plan.effect) }
+        let effect = &page.plan.effect;
+        let (noise, ignored_edits) = (NoiseFilter::new(effect), IgnoredEdits::new(effect));
+        Self { page, context, masker, noise, ignored_edits }
     }
 
     pub(super) fn describe(&self, item: &ChangeItem) -> Option<ObjectChange> {
@@ -175,6 +179,7 @@ impl<'d> Describer<'d> {
         if gets_variables {
             object.make_conditional("unless each variable has the value that it replaces");
         }
+        self.ignored_edits.add_notes(&mut object, assessment);
         Some(object)
     }
 

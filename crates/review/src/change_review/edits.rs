@@ -301,9 +301,10 @@ pub(super) fn unexplained<'e>(
     }
     let mut values = RowValues::new(entries);
     // Only these kinds hold the values of a chart that was not rendered. Others have equal fields by chance.
-    let mut chart_values = RowValues::new(entries.iter().filter(|entry| {
+    let holds_values = |entry: &&Entry<'_>| {
         built::is_application(&entry.id) || matches!(entry.id.kind.as_str(), "ConfigMap" | "Secret")
-    }));
+    };
+    let mut chart_values = None;
     // A template may hash a value into a Secret, and then no rule finds that value in its file.
     let may_publish_secret = context.masker.is_some()
         && entries.iter().any(|entry| entry.first.change.resource.is_secret());
@@ -335,7 +336,9 @@ pub(super) fn unexplained<'e>(
                     let has_no_own_field = edit.changes_values() && matched.are_repeated_by(hunk);
                     is_reflected && !values.lack_one_setting_of(hunk) && !has_no_own_field
                 }
-                Reading::Partial if edit.changes_values() => chart_values.take_fields(hunk),
+                Reading::Partial if edit.changes_values() => chart_values
+                    .get_or_insert_with(|| RowValues::new(entries.iter().filter(holds_values)))
+                    .take_fields(hunk),
                 Reading::AsWritten | Reading::Partial => {
                     let is_only_edit = files.len() == 1 && hunks.len() == 1;
                     values.take_fields(hunk)

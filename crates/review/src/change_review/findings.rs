@@ -24,12 +24,13 @@ const INCOMPLETE: &str = "countersign.plan.incomplete";
 const STATEFUL_REMOVED: &str = "countersign.destruction.stateful_removed";
 
 /// The built-in warnings that only repeat a class, a flag or a note of a row.
-const REPEATING_WARNINGS: [&str; 7] = [
+const REPEATING_WARNINGS: [&str; 8] = [
     "blast_radius.outage",
     "destruction.data_loss_possible",
     "destruction.irreversible",
     "plan.force",
     "plan.ignored_edit",
+    "plan.ignored_field",
     "plan.unread",
     "plan.without_effect",
 ];

@@ -1,34 +1,60 @@
-//! Tells in its row that Flux or Argo CD leaves an edited object as it is.
+//! Tells in its row that Flux or Argo CD leaves an edited object, or some of its fields, as they are.
 
 use std::collections::HashMap;
 
-use countersign_manifest::document::effect::{Effect, PlanWarningCause};
+use countersign_core::document::ids::Pointer;
+use countersign_manifest::document::effect::{
+    Class, Effect, PlanWarning, PlanWarningCause, subject_of,
+};
 use countersign_manifest::document::operation::ResourceRef;
+use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::object::{ObjectChange, Part, Restart};
 use crate::span::Span;
 
-/// The objects keep their classes, because a deletion or a later sync can still bring the edit.
-pub(super) fn add_notes(objects: &mut [ObjectChange], effect: &Effect) {
-    let warnings =
-        effect.warnings.iter().filter(|warning| warning.cause == PlanWarningCause::IgnoredEdit);
-    let messages: HashMap<&str, &str> =
-        warnings.map(|warning| (warning.subject.as_str(), warning.message.as_str())).collect();
-    for object in objects.iter_mut().filter(|object| object.has_effect()) {
-        let ResourceRef { kind, namespace, name, .. } = &object.change.resource;
-        let slash = if namespace.is_empty() { "" } else { "/" };
-        let Some(message) = messages.get(format!("{kind} {namespace}{slash}{name}").as_str())
-        else {
-            continue;
-        };
-        let description = &mut object.description;
-        description.restart = Restart::None;
-        if !description.risk.is_dangerous() && description.risk.flags.is_empty() {
-            description.effects.clear();
+/// The warnings about such edits, by subject.
+pub(super) struct IgnoredEdits<'e>(HashMap<&'e str, Vec<&'e PlanWarning>>);
+
+impl<'e> IgnoredEdits<'e> {
+    pub(super) fn new(effect: &'e Effect) -> Self {
+        let mut by_subject: HashMap<_, Vec<_>> = HashMap::new();
+        for warning in &effect.warnings {
+            if warning.cause == PlanWarningCause::IgnoredEdit || warning.ignored_field().is_some() {
+                by_subject.entry(warning.subject.as_str()).or_default().push(warning);
+            }
         }
-        description.parts.insert(0, Part::Note(vec![Span::explanation(message), Span::text(".")]));
+        Self(by_subject)
+    }
+
+    /// The object keeps its class, because a deletion or a later sync can still bring the edit.
+    pub(super) fn add_notes(&self, object: &mut ObjectChange, assessment: Option<&Assessment>) {
+        let ResourceRef { kind, namespace, name, .. } = &object.change.resource;
+        let warnings = self.0.get(subject_of(kind, namespace, name).as_str());
+        let Some(warnings) = warnings.filter(|_| object.has_effect()) else { return };
+        let fields = warnings.iter().filter_map(|one| one.ignored_field()?.parse().ok());
+        let fields: Vec<Pointer> = fields.collect();
+        let is_ignored =
+            |path: &Pointer| fields.is_empty() || fields.iter().any(|field| path.is_within(field));
+
+        let description = &mut object.description;
+        if fields.is_empty() {
+            description.restart = Restart::None;
+            if !description.risk.is_dangerous() && description.risk.flags.is_empty() {
+                description.effects.clear();
+            }
+        }
+        let notes =
+            warnings.iter().map(|one| vec![Span::explanation(&one.message), Span::text(".")]);
+        description.parts.splice(0..0, notes.map(Part::Note));
+        let reasons = assessment.into_iter().flat_map(|assessment| &assessment.reasons);
+        let mut alarms = reasons.filter(|reason| reason.class >= Class::Outage);
+        let immutable = &object.change.replace_paths;
+        let is_replacement_ignored = !immutable.is_empty() && immutable.iter().all(is_ignored);
+        let depends_on_edit = |reason: &Reason| {
+            is_ignored(&reason.path) || (is_replacement_ignored && reason.path.as_str().is_empty())
+        };
         // An object that moves can be deleted, whatever its fields are.
-        if object.story.is_none() {
+        if object.story.is_none() && alarms.all(depends_on_edit) {
             object.make_conditional("only once the edit is applied");
         }
     }

@@ -15,7 +15,7 @@ use super::headline_gaps::changes_only_layout;
 use super::object::{Description, ObjectChange, Part};
 use super::plan_status::PlanStatus;
 use super::rows::without_namespace;
-use super::{ChangeContext, ignored_edits, refusals, renames, unread};
+use super::{ChangeContext, refusals, renames, unread};
 use crate::change::{self, ChangeItem};
 use crate::field_change::FieldView;
 use crate::lost_comments::{self, LostComments};
@@ -81,7 +81,6 @@ impl<'p> PlanChanges<'p> {
             None => parallel::map(&items, |item| describer.describe(item)),
         };
         let mut objects = renames::pair(objects.into_iter().flatten().collect(), &describer);
-        ignored_edits::add_notes(&mut objects, effect);
         if uncompared > 0 {
             unread::fold_bodies(&mut objects);
         }

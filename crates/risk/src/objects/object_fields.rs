@@ -221,6 +221,11 @@ pub(crate) fn image_name(image: &str) -> &str {
     Image::parse(image).name
 }
 
+/// The protocol of a port, with the API's default.
+pub(crate) fn protocol(port: &Value) -> &str {
+    Some(text(port, "/protocol")).filter(|name| !name.is_empty()).unwrap_or("TCP")
+}
+
 /// Whether a NetworkPolicy restricts its pods in a direction, `Ingress` or `Egress`.
 pub(crate) fn isolates(policy: &Value, direction: &str) -> bool {
     match list(policy, "/spec/policyTypes") {

@@ -97,6 +97,20 @@ impl Requirements {
         self.0.iter().all(|wanted| narrow.0.iter().any(|own| own.implies(wanted)))
     }
 
+    /// The keys of all labels that it asks about.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|one| one.key.as_str())
+    }
+
+    /// The same with shorter keys, where a prefix names only the source of a label.
+    pub(crate) fn without_key_prefix(self, prefix: &str) -> Self {
+        let shorten = |one: Requirement| {
+            let key = one.key.trim_start_matches(prefix).to_owned();
+            Requirement { key, ..one }
+        };
+        Self(self.0.into_iter().map(shorten).collect())
+    }
+
     /// The keys of the labels that every match has.
     pub(crate) fn required_keys(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter(|one| !one.is_negated).map(|one| one.key.as_str())

@@ -41,7 +41,7 @@ pub fn items(value: &Value) -> &[Value] {
 }
 
 /// A string as it is, and any other value as JSON.
-pub(super) fn to_text(value: &Value) -> Cow<'_, str> {
+pub(crate) fn to_text(value: &Value) -> Cow<'_, str> {
     value.as_str().map_or_else(|| value.to_string().into(), Cow::Borrowed)
 }
 

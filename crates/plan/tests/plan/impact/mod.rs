@@ -4,6 +4,7 @@ mod access;
 mod alarms;
 mod application_sources;
 mod cloud_alarms;
+mod cilium;
 mod content;
 mod differences;
 mod entrances;

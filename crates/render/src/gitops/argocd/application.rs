@@ -128,12 +128,18 @@ impl Source<'_> {
         match ["helm", "kustomize", "directory"].into_iter().find(is_set) {
             Some("helm") => helm::build(self, inputs),
             Some("kustomize") => kustomize::build(self, inputs),
+            None if self.is_chart() => helm::build(self, inputs),
             None if tree.kustomization(folder).is_some() => kustomize::build(self, inputs),
-            None if tree.contains(&join(folder, "Chart.yaml")) => helm::build(self, inputs),
             Some(_) | None => {
                 directory::build(context.engine, place, settings.at("directory"), inputs)
             }
         }
+    }
+
+    /// Whether Argo CD takes the folder for a chart, unless options choose a tool.
+    pub(super) fn is_chart(&self) -> bool {
+        let Place { tree, folder } = self.place;
+        tree.kustomization(folder).is_none() && tree.contains(&join(folder, "Chart.yaml"))
     }
 
     /// Replaces `$NAME` and `${NAME}` with the variables of the build environment.

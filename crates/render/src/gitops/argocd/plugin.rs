@@ -12,7 +12,6 @@ use super::{helm, kustomize};
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::output::{Output, parse_documents};
-use crate::gitops::tree::join;
 use crate::gitops::value::Fields;
 
 /// The options in which Argo CD itself expands no variables. A plugin's shell does.
@@ -37,10 +36,7 @@ pub(super) fn build(source: &Source<'_>, inputs: &mut Inputs) -> Built<Arc<Outpu
         } else {
             ""
         };
-        let (tree, folder) = (&source.place.tree, &source.place.folder);
-        let is_chart =
-            tree.kustomization(folder).is_none() && tree.contains(&join(folder, "Chart.yaml"));
-        let renderer = if is_chart { "helm" } else { "kustomize" };
+        let renderer = if source.is_chart() { "helm" } else { "kustomize" };
         return Err(Failure::new("it needs a plugin of Argo CD").because(format!(
             "if the plugin only runs Kustomize or Helm, say so on the protected branch: `{} = {{ {renderer} = {{}} }}` in `[gitops.plugins]`{remark}",
             json!(name)

@@ -11,7 +11,7 @@ use serde_json::Value;
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::rule_context::RuleContext;
 use crate::objects::facts::Side;
-use crate::objects::object_fields::{isolates, list, number, strings, text};
+use crate::objects::object_fields::{isolates, list, number, protocol, strings, text};
 use crate::objects::selectors::Requirements;
 use crate::rules::quote;
 use crate::rules::ranges::Admitted;
@@ -130,16 +130,17 @@ pub(in crate::objects::class) fn allows_all(policy: &Value, direction: Direction
     rules.any(|rule| direction.peers(rule).is_empty() && list(rule, "/ports").is_empty())
 }
 
+/// An empty list stands for all peers or ports, which null represents here.
+pub(in crate::objects::class) fn or_all(items: &[Value]) -> &[Value] {
+    if items.is_empty() { std::slice::from_ref(&Value::Null) } else { items }
+}
+
 /// Describes the first traffic that `policy` allows and none of `others` does.
 pub(in crate::objects::class) fn first_beyond(
     policy: &Value,
     others: &[&Value],
     direction: Direction,
 ) -> Option<String> {
-    // An empty list stands for all peers or ports, which null represents here.
-    fn or_all(items: &[Value]) -> &[Value] {
-        if items.is_empty() { std::slice::from_ref(&Value::Null) } else { items }
-    }
     let other_rules: Vec<&Value> = others.iter().flat_map(|other| direction.rules(other)).collect();
     for rule in direction.rules(policy) {
         for port in or_all(list(rule, "/ports")) {
@@ -171,8 +172,6 @@ pub(in crate::objects) fn port_covers(wide: &Value, narrow: &Value) -> bool {
     if wide.is_null() || narrow.is_null() {
         return wide.is_null();
     }
-    let protocol =
-        |port| Some(text(port, "/protocol")).filter(|name| !name.is_empty()).unwrap_or("TCP");
     let range = |port| {
         let first = number(port, "/port")?;
         Some((first, number(port, "/endPort").unwrap_or(first)))
@@ -230,7 +229,7 @@ fn describe_peer(peer: &Value) -> String {
     }
 }
 
-fn describe_port(port: &Value) -> String {
+pub(in crate::objects::class) fn describe_port(port: &Value) -> String {
     let name = port.get("port").and_then(quote::scalar);
     name.map(|name| format!(" on port {name}")).unwrap_or_default()
 }

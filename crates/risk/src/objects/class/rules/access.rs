@@ -300,6 +300,13 @@ fn describe_escalation(context: &RuleContext<'_>, is_for_everybody: bool) -> Opt
     if is_modest && is_as_installed {
         return None;
     }
+    // Source: OpenShift documentation, "Managing security context constraints".
+    if role.kind == "ClusterRole"
+        && let Some(constraint) = role.name.strip_prefix("system:openshift:scc:")
+    {
+        let constraint = quote::name(constraint);
+        return Some(format!("which lets pods use the security context constraint {constraint}"));
+    }
     let is_reserved =
         role.name.starts_with("system:") && !ADD_ON_ROLES.contains(&role.name.as_str());
     if !is_modest && role.kind == "ClusterRole" && is_reserved {

@@ -4,6 +4,7 @@
 mod access;
 mod admission;
 pub(super) mod argo_project;
+mod cilium_policy;
 mod cluster;
 mod cluster_settings;
 mod config;
@@ -55,6 +56,7 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     networking::evaluate(context, out);
     routing::evaluate(context, out);
     network_policy::evaluate(context, out);
+    cilium_policy::evaluate(context, out);
     mesh_access::evaluate(context, out);
     mesh_routes::evaluate(context, out);
     config::evaluate(context, out);

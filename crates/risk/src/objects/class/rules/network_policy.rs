@@ -143,8 +143,18 @@ fn check_wider_successor(context: &RuleContext<'_>, direction: Direction, out: &
     if policies.replaces_another(context.case)
         && !earlier.is_empty()
         && isolates(context.after(), direction.name())
-        && let Some(traffic) = first_beyond(context.after(), &earlier, direction)
     {
+        check_added_traffic(context, &earlier, direction, out);
+    }
+}
+
+fn check_added_traffic(
+    context: &RuleContext<'_>,
+    earlier: &[&Value],
+    direction: Direction,
+    out: &mut Findings,
+) {
+    if let Some(traffic) = first_beyond(context.after(), earlier, direction) {
         out.flag(Flag::Exposure, "policy.opened", format!("lets traffic {traffic} through"));
     }
 }
@@ -188,7 +198,7 @@ fn check_opened(context: &RuleContext<'_>, direction: Direction, out: &mut Findi
         );
     } else if !selector_covers(new, old) {
         out.flag(Flag::Exposure, RULE, "no longer applies to some of its pods");
-    } else if let Some(traffic) = first_beyond(context.after(), &earlier, direction) {
-        out.flag(Flag::Exposure, RULE, format!("lets traffic {traffic} through"));
+    } else {
+        check_added_traffic(context, &earlier, direction, out);
     }
 }

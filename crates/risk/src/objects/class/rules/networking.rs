@@ -11,7 +11,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::facts::references::{self, managed_by};
-use crate::objects::object_fields::{controller, id, label, list, members, text};
+use crate::objects::object_fields::{controller, id, label, list, members, protocol, text};
 use crate::rules::pattern::glob;
 use crate::rules::{cause, quote};
 
@@ -292,10 +292,7 @@ fn has_same_endpoints(endpoints: &Value, slice: &Value) -> bool {
     let new = ready.flat_map(|one| list(one, "/addresses")).filter_map(Value::as_str);
     let [old_ports, new_ports] = [subset, slice].map(|side| {
         let ports = list(side, "/ports").iter();
-        Vec::from_iter(ports.map(|port| {
-            let protocol = Some(text(port, "/protocol")).filter(|name| !name.is_empty());
-            (text(port, "/name"), port.get("port"), protocol.unwrap_or("TCP"))
-        }))
+        Vec::from_iter(ports.map(|port| (text(port, "/name"), port.get("port"), protocol(port))))
     });
     old.eq(new) && old_ports == new_ports
 }

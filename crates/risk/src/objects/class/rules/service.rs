@@ -13,7 +13,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext, ServiceMatch};
 use crate::objects::facts::edge_types;
 use crate::objects::object_fields::{
-    Workload, declared_pods, labels, list, members, template, text,
+    Workload, declared_pods, labels, list, members, protocol, template, text,
 };
 use crate::rules::quote;
 use crate::rules::ranges::Admitted;
@@ -186,9 +186,6 @@ fn check_exposure(context: &RuleContext<'_>, out: &mut Findings) {
 
 /// A new port of a Service that leads to another port of its pods than the old ones do.
 fn further_port(context: &RuleContext<'_>) -> Option<String> {
-    fn protocol(port: &Value) -> &str {
-        port.get("protocol").and_then(Value::as_str).unwrap_or("TCP")
-    }
     fn target(port: &Value) -> Option<&Value> {
         port.get("targetPort").or(port.get("port"))
     }
@@ -268,18 +265,16 @@ fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 fn check_policies(context: &RuleContext<'_>, is_relabelled: bool, out: &mut Findings) {
+    // The change of such a policy has the findings, as it would if the workload did not change.
+    let is_cause = |policy| {
+        context.change_for(policy).is_some_and(|cause| !is_relabelled || cause.before.is_null())
+    };
     for edge in context.outgoing(edge_types::POLICY) {
         let policy = quote::object(&edge.to);
         if edge.before && !edge.after {
             out.loosens("policy.lost", format!("{policy} no longer protects its pods"));
             out.flags(&[Flag::Exposure]);
-        } else if edge.after
-            && !edge.before
-            && context
-                .change_for(&edge.to)
-                .is_some_and(|cause| !is_relabelled || cause.before.is_null())
-        {
-            // The change of the policy is the cause, and has the class.
+        } else if edge.after && !edge.before && is_cause(&edge.to) {
             out.leave_to_people();
         } else if edge.after && !edge.before {
             let says = format!("{policy} now selects its pods, and blocks what it does not list");
@@ -291,6 +286,8 @@ fn check_policies(context: &RuleContext<'_>, is_relabelled: bool, out: &mut Find
         if edge.before && !edge.after {
             let says = format!("{policy} no longer lets its pods through");
             out.add(OUTAGE, POSSIBLE, "policy.peer-lost", says);
+        } else if edge.after && !edge.before && is_cause(&edge.to) {
+            out.leave_to_people();
         } else if edge.after && !edge.before {
             let says = format!("{policy} now lets its pods through");
             out.flag(Flag::Exposure, "policy.peer-gained", says);

@@ -9,20 +9,14 @@ use serde_json::Value;
 use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::{list, number, target_port, text};
+use crate::objects::object_fields::{list, number, protocol, target_port, text};
 use crate::rules::quote;
 
 const RULE: &str = "service.port";
 
 /// Ports by number and protocol.
 fn port_map(service: &Value) -> BTreeMap<(i64, &str), &Value> {
-    let key = |port| {
-        let protocol = match text(port, "/protocol") {
-            "" => "TCP",
-            protocol => protocol,
-        };
-        (number(port, "/port").unwrap_or(0), protocol)
-    };
+    let key = |port| (number(port, "/port").unwrap_or(0), protocol(port));
     list(service, "/spec/ports").iter().map(|port| (key(port), port)).collect_map()
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Certainty;
 use countersign_manifest::document::operation::Propagation;
 use countersign_manifest::subset::quantity_in_nanos;
@@ -322,7 +323,8 @@ pub(super) fn check_replicas(context: &RuleContext<'_>, out: &mut Findings) {
             "its own pods stop, which is safe if those of its Rollout are ready",
         );
     } else if after <= 0 && before > 0 {
-        out.add(OUTAGE, CERTAIN, rule, "all its pods stop");
+        let field = Pointer::default().join("spec").join("replicas");
+        out.add_at(&field, OUTAGE, CERTAIN, rule, "all its pods stop");
     } else if has_unknown_replicas(context.before()) || has_unknown_replicas(context.after()) {
         let class = if after < before { DISRUPTIVE } else { MUTATING };
         out.add(

@@ -1,0 +1,65 @@
+//! An edited policy of Cilium is judged by the traffic that it loses and gains.
+
+use serde_json::{Value, json};
+
+use super::harness::Table;
+use super::neighbors::{custom, folder};
+
+const NAME: &str = "cilium.io/CiliumNetworkPolicy/shop/x";
+const NAMESPACE: &str = "k8s:io.kubernetes.pod.namespace";
+
+/// Each case has the old and the new rules, the class and the flags.
+fn check(direction: &str, cases: &[(&Value, &Value, &str, &str)]) {
+    let mut table = Table::default();
+    for (old, new, class, flags) in cases {
+        let spec = json!({"endpointSelector": {}, direction: old});
+        let shop = folder([custom("cilium.io/v2", "CiliumNetworkPolicy", spec)]);
+        let edited = shop.update(NAME, &format!("/spec/{direction}"), (*new).clone());
+        table.row(&format!("{old} to {new}"), &edited, class, flags);
+    }
+    table.end();
+}
+
+#[test]
+fn more_peers_are_an_exposure_and_fewer_a_possible_outage() {
+    let from = |selector: Value| json!([{"fromEndpoints": [selector]}]);
+    let web = from(json!({"matchLabels": {"k8s:app": "web"}}));
+    let both = json!({"key": "app", "operator": "In", "values": ["web", "shop"]});
+    let both = from(json!({"matchExpressions": [both]}));
+    let elsewhere = from(json!({"matchLabels": {"app": "web", NAMESPACE: "wiki"}}));
+    check(
+        "ingress",
+        &[
+            (&web, &both, "M!", "exposure"),
+            (&both, &web, "O~", "."),
+            // Without a label for it, a selector is for the namespace of its policy.
+            (&elsewhere, &web, "O~", "exposure"),
+            (&web, &json!([{"fromEntities": ["all"]}]), "M!", "exposure"),
+            (&web, &json!([{}]), "O~", "."),
+        ],
+    );
+}
+
+#[test]
+fn rules_may_merge_but_lose_no_port_or_request() {
+    let rule = |peers: Value, entry: Value| json!({"toCIDR": peers, "toPorts": [entry]});
+    let [tcp, udp] =
+        ["TCP", "UDP"].map(|name| json!({"ports": [{"port": "53", "protocol": name}]}));
+    let any = json!({"ports": [{"port": "53"}]});
+    let inspected = json!({"ports": [{"port": "53"}], "rules": {"dns": [{"matchPattern": "*"}]}});
+    let (one, all) = (json!(["10.0.0.1/32"]), json!(["10.0.0.0/8"]));
+    let apart = json!([rule(one.clone(), tcp.clone()), rule(one.clone(), udp)]);
+    let merged = json!([rule(all.clone(), any.clone())]);
+    let crossed = json!([rule(one, any.clone()), rule(all.clone(), tcp)]);
+    let inspecting = json!([rule(all, inspected)]);
+    check(
+        "egress",
+        &[
+            (&apart, &merged, "M!", "."),
+            (&merged, &crossed, "O~", "."),
+            (&merged, &inspecting, "O~", "."),
+            (&inspecting, &merged, "O~", "."),
+            (&merged, &json!([{"toPorts": [any]}]), "M!", "exposure"),
+        ],
+    );
+}
