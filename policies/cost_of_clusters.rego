@@ -1,11 +1,13 @@
 # What objects of a cluster hold: cores, memory, storage and load balancers.
 package countersign.cost_of_clusters
 
-quantities(change, side) := array.concat(pods(change, side), claims(change, side)) if {
+quantities(change, side) := array.concat(of_pods(change, side), claims(change, side)) if {
 	type_of[change.id] in {"/PersistentVolumeClaim", "apps/StatefulSet"}
 } else := services(change, side) if {
 	type_of[change.id] == "/Service"
-} else := pods(change, side)
+} else := of_pods(change, side)
+
+of_pods(change, side) := array.concat(pods(change, side), ephemeral_claims(change, side))
 
 # Where the kinds whose pods run all the time have the spec of a pod.
 pod_at := {
@@ -182,6 +184,13 @@ target(scaler) := sprintf("apps/%s/%s/%s", [
 	scaler.metadata.namespace,
 	scaler.spec.scaleTargetRef.name,
 ])
+
+# Each pod has its own, which is deleted with it.
+ephemeral_claims(change, side) := [item |
+	spec := object.get(change, array.concat([side], pod_at[type_of[change.id]]), {})
+	some volume in array_of(spec, "volumes")
+	item := storage(volume.ephemeral.volumeClaimTemplate.spec, replicas(change, side))
+]
 
 claims(change, side) := array.concat(
 	[item |

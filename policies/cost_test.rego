@@ -110,6 +110,12 @@ test_claims_of_a_set_stay_unless_it_says_otherwise if {
 	costs(all_gone) == [[1500, 1500], [0, 0]]
 }
 
+test_an_ephemeral_volume_counts_for_each_pod if {
+	pod := {"containers": [], "volumes": [{"ephemeral": {"volumeClaimTemplate": claim("10Gi")}}]}
+	workload := {"spec": {"replicas": 2, "template": {"spec": pod}}}
+	costs(fixtures.of_change({"before": workload, "after": null})) == [[1000, 1000], [0, 0]]
+}
+
 test_a_load_balancer_has_a_price if {
 	change := {
 		"id": "/Service/shop/web",

@@ -19,6 +19,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_render::discovery::builds::{directories_of_bases, is_sample};
 use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
+use countersign_render::modules::is_documentation;
 use countersign_setup::init::default_not_deployed;
 use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
@@ -395,20 +396,22 @@ fn turned_off(path: &str, files: &RepositoryFiles) -> Option<String> {
 
 /// Whether a changed file is code of a module or in the root, or code may name it or a directory above it.
 fn concerns_modules(changed: &[String], files: &RepositoryFiles) -> bool {
-    let is_code = |path: &str| is_module_file(path) || path.ends_with(".hcl");
     let names = BTreeSet::from_iter(changed.iter().flat_map(|path| path.split('/')));
+    changed.iter().any(|path| is_code(path) || !path.contains('/')) || code_may_name(&names, files)
+}
+
+fn is_code(path: &str) -> bool {
+    is_module_file(path) || path.ends_with(".hcl")
+}
+
+fn code_may_name(names: &BTreeSet<&str>, files: &RepositoryFiles) -> bool {
     let has_name = |code: String| {
         code.contains("fileset(") || code.split(['"', '/']).any(|word| names.contains(word))
     };
-    changed.iter().any(|path| is_code(path) || !path.contains('/'))
-        || files
-            .paths()
-            .filter(|path| is_code(path))
-            .filter_map(|path| files.text(path))
-            .any(has_name)
+    files.paths().filter(|path| is_code(path)).filter_map(|path| files.text(path)).any(has_name)
 }
 
-/// Finding the inputs of modules means parsing all their code, which a change of manifests alone
+/// Finding the inputs of modules means parsing all their code, which a change of manifests and manuals
 /// should not wait for.
 fn drop_untouched_modules(config: &mut Config, changed: &[String], files: &RepositoryFiles) {
     // A module in the root has every file below it, which is no sign that it reads them.
@@ -420,9 +423,13 @@ fn drop_untouched_modules(config: &mut Config, changed: &[String], files: &Repos
         let mut modules = config.all_targets().filter_map(|(.., target)| target.as_module());
         modules.any(|module| path.starts_with(&module.path.prefix()))
     };
-    if changed
-        .iter()
-        .all(|path| object::is_manifest_name(path) && !is_module_file(path) && !is_in_module(path))
+    let (manuals, others): (Vec<_>, Vec<_>) =
+        changed.iter().partition(|path| is_documentation(path));
+    let manuals = BTreeSet::from_iter(manuals.into_iter().map(|path| split(path).1));
+    let is_manifest = |path: &&String| object::is_manifest_name(path) && !is_module_file(path);
+    if others.iter().all(is_manifest)
+        && !changed.iter().any(is_in_module)
+        && (manuals.is_empty() || !code_may_name(&manuals, files))
     {
         retain_targets(config, |target| target.as_module().is_none());
     }

@@ -349,3 +349,80 @@ fn a_new_policy_exposes_no_relabelled_client() {
     let text = review(&team, "sed -i 's/{labels: {app: web/&, version: two/' app/web.yaml");
     assert!(text.contains("Deployment shop/web") && !text.contains("exposure"), "{text}");
 }
+
+#[test]
+fn a_cluster_is_counted_once_if_a_root_leaves_out_one_of_its_applications() {
+    let remote = |name: &str| {
+        let named =
+            application(&format!("path: {name}")).replace("name: app", &format!("name: {name}"));
+        named.replace("destination: {", "destination: {server: 'https://edge.example', ")
+    };
+    let listed = "resources: [own.yaml, more.yaml, edge/a.yaml, edge/b.yaml]\n";
+    let team = without_project(&[
+        ("root/kustomization.yaml", listed),
+        ("root/own.yaml", &application("path: own")),
+        ("root/more.yaml", &remote("d")),
+        ("root/edge/a.yaml", &remote("a")),
+        ("root/edge/b.yaml", &remote("b")),
+        ("root/edge/c.yaml", &remote("c")),
+        ("own/a.yaml", &config_map("own")),
+        ("a/web.yaml", WEB),
+        ("b/a.yaml", &config_map("b")),
+        ("c/a.yaml", &config_map("c")),
+        ("d/a.yaml", &config_map("d")),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ a/web.yaml");
+    assert!(text.contains("Plan: 1 to change"), "{text}");
+    let text = review(&team, "git checkout -q .; sed -i 's/name: c/name: e/' c/a.yaml");
+    assert!(text.contains("Not understood: c/a.yaml"), "{text}");
+}
+
+#[test]
+fn a_manual_beside_a_manifest_concerns_only_a_module_that_names_it() {
+    for (code, is_concerned) in
+        [("file(\"../${var.name}\")", false), ("file(\"../NOTES.md\")", true)]
+    {
+        let module = format!(
+            "terraform {{\n  backend \"local\" {{}}\n}}\nvariable \"name\" {{}}\noutput \"text\" {{ value = {code} }}\n"
+        );
+        let team = without_project(&[
+            ("cluster/app.yaml", FLUX),
+            ("app/web.yaml", WEB),
+            ("NOTES.md", "Notes\n"),
+            ("infra/main.tf", &module),
+        ]);
+        let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml; echo more >>NOTES.md");
+        assert_eq!(text.contains("not run"), is_concerned, "{text}");
+    }
+}
+
+#[test]
+fn a_refusal_matters_more_than_a_deletion_that_no_rule_knows() {
+    let widget =
+        "apiVersion: shop.example/v1\nkind: Widget\nmetadata: {name: a, namespace: shop}\n";
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/web.yaml", WEB),
+        ("app/widget.yaml", widget),
+    ]);
+    let text =
+        review(&team, "rm app/widget.yaml; sed -i 's/replicas: 2/replicas: two/' app/web.yaml");
+    assert!(text.starts_with("WILL NOT APPLY") && text.contains("UNEXAMINED"), "{text}");
+}
+
+#[test]
+fn a_route_that_moves_to_another_gateway_is_not_also_reached() {
+    let route = "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {name: web, namespace: shop}\n\
+        spec: {parentRefs: [{name: outer}], hostnames: [shop.example], rules: [{backendRefs: [{name: web, port: 80}]}]}\n";
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/route.yaml", route)]);
+    let text = review(&team, "sed -i s/outer/inner/ app/route.yaml");
+    assert!(text.contains("now reached through") && !text.contains("also"), "{text}");
+}
+
+#[test]
+fn a_comment_with_a_hidden_line_stays_one_comment() {
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", WEB)]);
+    let comment = "# It was off\\n  # password: Zx81kq0Pw7vT3m\\n  # until today.\\n  replicas: 3";
+    let text = review(&team, &format!("sed -i 's/replicas: 2/{comment}/' app/web.yaml"));
+    assert!(text.contains("It was off (a line is hidden) until today."), "{text}");
+}

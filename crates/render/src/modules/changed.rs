@@ -147,6 +147,12 @@ impl Module<'_> {
     }
 }
 
+/// Whether a file is for people or for Git, and so an input only where code names it.
+pub fn is_documentation(path: &str) -> bool {
+    [".md", ".rst", ".adoc", "LICENSE", "CODEOWNERS"].iter().any(|end| path.ends_with(end))
+        || path.split('/').any(|part| part.starts_with(".git"))
+}
+
 /// The path as a listing has it: without the mark of a name that is not UTF-8.
 #[cfg(feature = "opentofu")]
 fn path_of(difference: &Difference) -> &str {

@@ -19,13 +19,13 @@ mod state_links;
 #[cfg(feature = "opentofu")]
 mod tree_files;
 
-pub use changed::{ChangedInputs, changed_inputs, is_code};
+pub use changed::{ChangedInputs, changed_inputs, is_code, is_documentation};
 #[cfg(feature = "opentofu")]
 pub use checkout::{Checkout, Storage, is_state, is_tool_data};
 #[cfg(feature = "opentofu")]
 pub use error::SourceError;
 #[cfg(feature = "opentofu")]
-pub use sources::{Sources, is_documentation, is_script};
+pub use sources::{Sources, is_script};
 pub use state_links::StateLinks;
 
 /// The dependency lock file, which holds the provider checksums.

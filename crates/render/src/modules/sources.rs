@@ -9,6 +9,7 @@ use countersign_project::config::OpentofuTarget;
 use countersign_project::files::join_path;
 
 use super::LOCK_FILE;
+use super::changed::is_documentation;
 use super::checkout::{Checkout, Storage, is_state};
 use super::code::{
     self, Code, Literal, PathPattern, References, TERRAGRUNT_FILE, is_automatic_variable_file,
@@ -55,12 +56,6 @@ pub struct Sources<S> {
 /// Whether a file is named like a script.
 pub fn is_script(path: &str) -> bool {
     SCRIPT_ENDINGS.iter().any(|end| path.ends_with(end))
-}
-
-/// Whether a file is for people or for Git, and so an input only where code names it.
-pub fn is_documentation(path: &str) -> bool {
-    [".md", ".rst", ".adoc", "LICENSE", "CODEOWNERS"].iter().any(|end| path.ends_with(end))
-        || path.split('/').any(|part| part.starts_with(".git"))
 }
 
 impl<S: Storage> Sources<S> {

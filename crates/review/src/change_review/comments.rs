@@ -173,6 +173,11 @@ pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<Commen
             && !text.contains("(secret ")
             && !comment_in(text).is_some_and(|comment| comment.contains("(hidden"));
         let remark = comment_in(text).filter(is_remark).filter(|_| is_new);
+        let is_hidden_part = side == Side::After && !is_new && text.trim_start().starts_with('#');
+        if is_hidden_part && !current.lines.is_empty() {
+            current.lines.push("(a line is hidden)".to_owned());
+            continue;
+        }
         if follows_old_comment && remark.is_some_and(|text| text.starts_with(char::is_lowercase)) {
             current.lines.push("...".to_owned());
         }

@@ -8,7 +8,7 @@ use countersign_plan::diff::Side;
 
 use super::comments::without_comment;
 use super::edits::Edit;
-use super::object::{Description, Mark, ObjectChange, Part};
+use super::object::{Description, Mark, ObjectChange, Part, Risk};
 use super::places::PlanSet;
 use super::plan_changes::PlanChanges;
 use super::row_values::only_replacement;
@@ -43,7 +43,7 @@ pub(super) fn plans_where(
 }
 
 /// The word for the worst danger, and the sentence about it. What will not apply has no effects, so
-/// only a loss of data in another object, or an outage in a plan that does apply, matters more.
+/// only a known loss of data in another object, or an outage in a plan that does apply, matters more.
 pub(super) fn danger(
     plans: &[PlanChanges<'_>],
     entries: &[&Entry<'_>],
@@ -65,8 +65,9 @@ pub(super) fn danger(
         _ => {
             let applying = plans_where(plans, |plan| plan.errors.is_empty());
             entries.iter().position(|entry| {
-                let class = entry.first.description.risk.class;
-                (class == Class::DataLoss && !entry.first.is_refused)
+                let Risk { class, word, .. } = entry.first.description.risk;
+                let is_known = word != Some(labels::UNEXAMINED_DELETION);
+                (class == Class::DataLoss && is_known && !entry.first.is_refused)
                     || (class == Class::Outage && !entry.plans.is_disjoint(&applying))
             })
         }

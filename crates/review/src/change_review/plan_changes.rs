@@ -235,7 +235,7 @@ fn explain_placeholders(objects: &[ObjectChange]) -> Vec<Line> {
         .filter(|value| value.contains(UNKNOWN_VALUE))
         .partition(|value| value.contains(VARYING_VALUE));
     let kinds = [
-        (unknown, UNKNOWN_VALUE, "encrypted or only in the cluster"),
+        (unknown, UNKNOWN_VALUE, "encrypted, or only in the cluster, if it is set at all"),
         (varying, VARYING_VALUE, "random or depends on the time"),
     ];
     let mut lines = Vec::new();

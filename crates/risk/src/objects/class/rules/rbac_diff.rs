@@ -219,6 +219,7 @@ fn gains_takeover(
     let equivalent_verbs: &[&str] = match verb {
         // A list or a watch has the values of the Secrets.
         _ if reads_secrets(group, resource, verb) => &["list", "watch"],
+        "list" | "watch" => &["list", "watch"],
         "update" | "patch" => &["update", "patch"],
         // A client that uses WebSockets asks for `get`.
         "get" if matches!(resource, "pods/exec" | "pods/attach" | "pods/portforward") => {
@@ -337,6 +338,13 @@ mod tests {
         let rule = |verb| json!({"apiGroups": [""], "resources": ["pods/exec"], "verbs": [verb]});
         assert!(gains_takeover(&[], "", "pods/exec", "get", None));
         assert!(!gains_takeover(&[rule("create")], "", "pods/exec", "get", None));
+    }
+
+    #[test]
+    fn who_may_list_everything_gains_a_takeover_by_get_but_not_by_watch() {
+        let held = [json!({"apiGroups": ["*"], "resources": ["*"], "verbs": ["list"]})];
+        assert!(!gains_takeover(&held, "*", "*", "watch", None));
+        assert!(gains_takeover(&held, "*", "*", "get", None));
     }
 
     #[test]

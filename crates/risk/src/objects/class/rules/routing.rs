@@ -119,6 +119,10 @@ fn check_update(context: &RuleContext<'_>, out: &mut Findings) {
     if let Some((entrance, destinations)) = added.first() {
         let says = match before.route(entrance).zip(destinations.keys().next()) {
             Some((old, new)) => describe_move(entrance, old, new),
+            None if has_new_parent(&before, entrance) => {
+                let parent = quote::name(&entrance.parent);
+                format!("is now reached through {parent}, at {}", entrance.describe())
+            }
             None => format!("is also reached at {}", entrance.describe()),
         };
         out.flag(Flag::Exposure, "traffic.way-added", says);
@@ -142,6 +146,10 @@ fn check_update(context: &RuleContext<'_>, out: &mut Findings) {
     if filters(context.before()) != filters(context.after()) {
         out.mark_unexamined();
     }
+}
+
+fn has_new_parent(before: &RoutingTable, entrance: &Entrance) -> bool {
+    !before.0.is_empty() && before.0.keys().all(|old| old.parent != entrance.parent)
 }
 
 /// Whether the requests of a new entrance were served before, and reach no other backend now.
