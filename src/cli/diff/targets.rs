@@ -82,7 +82,7 @@ impl Discovered {
 
     /// Adds what the search has to say.
     pub(super) fn report_to(self, diff: &mut Diff) {
-        let mut lone_charts = BTreeSet::new();
+        let (mut lone_charts, mut lone_overlays) = (BTreeSet::new(), BTreeSet::new());
         let bases = LazyCell::new(|| directories_of_bases(&self.files));
         for plan in diff.drafts.iter().map(|draft| draft.plan.document()) {
             let proposal = &plan.proposal;
@@ -97,11 +97,20 @@ impl Discovered {
                 if directory.render == Some(Renderer::Helm) {
                     lone_charts.insert(directory.path.prefix());
                 } else if directory.render == Some(Renderer::Kustomize) {
-                    diff.assumptions.extend(installers::about_unused_base(directory, &bases));
+                    let as_base = installers::about_unused_base(directory, &bases);
+                    lone_overlays.extend(as_base.is_none().then(|| directory.path.prefix()));
+                    diff.assumptions.extend(as_base);
                 }
             }
         }
-        if !lone_charts.is_empty() && removed_targets::entry_points(&self.config).next().is_some() {
+        let has_entry_points = removed_targets::entry_points(&self.config).next().is_some();
+        if has_entry_points && !lone_overlays.is_empty() {
+            diff.assumptions.insert(format!(
+                "these overlays are deployed, although no rendered application names them: {}",
+                Vec::from_iter(lone_overlays).join(", ")
+            ));
+        }
+        if has_entry_points && !lone_charts.is_empty() {
             diff.assumptions.insert(format!(
                 "these charts are installed, although no rendered application deploys them: {}. They may be turned off, or get another namespace and other values",
                 Vec::from_iter(lone_charts).join(", ")

@@ -166,7 +166,7 @@ fn assess_unknown_effect(change: &ChangeView<'_>) -> Assessment {
         unknown.class = Class::DataLoss;
         let says = "Flux uninstalls the release, and not all of its objects are known";
         unknown.reasons =
-            vec![reason(unknown.class, unknown.certainty, "gitops.uninstalled", says)];
+            vec![reason(unknown.class, Certainty::Possible, "gitops.uninstalled", says)];
         return unknown;
     }
     let when = if change.after.is_null() {

@@ -197,6 +197,7 @@ pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<Commen
     if !current.lines.is_empty() {
         comments.push(current);
     }
+    comments.dedup();
     comments
 }
 

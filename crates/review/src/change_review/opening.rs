@@ -14,7 +14,7 @@ use super::plan_changes::PlanChanges;
 use super::row_values::only_replacement;
 use super::rows::Entry;
 use super::{group_by, new_object, refusals, renames};
-use crate::built::{self, VersionStep};
+use crate::built::{self, Story, VersionStep};
 use crate::field_change::FieldView;
 use crate::labels;
 use crate::span::{Line, Span};
@@ -106,6 +106,7 @@ pub(super) fn danger(
         (Some(word @ "DATA-LOSS"), _)
             if risk.is_only_possible
                 && (object.description.verb == Verb::Update
+                    || object.story == Some(Story::UnknownEffect)
                     || object.change.resource.is_secret()) =>
         {
             (format!("{word} (possible)"), worst)
