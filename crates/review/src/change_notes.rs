@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::effect::{Because, Change, PreviewState, Step};
+use countersign_manifest::document::effect::{Because, Change, Class, PreviewState, Step};
 use countersign_manifest::document::json::list;
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_manifest::document::stack::STACK_GROUP;
@@ -260,7 +260,9 @@ pub(super) fn quotes(
     let warned = change.warnings.iter().map(|text| ("The target warns (untrusted)", text.as_str()));
     let reason = reasons.get(&change.operation);
     let reason = reason.map(|reason| ("Reason (untrusted)", *reason));
-    let unbuilt = edited_file::is_unknown_effect(&change.id).then(|| {
+    // The row of an uninstalled release has the reason already.
+    let is_unbuilt = edited_file::is_unknown_effect(&change.id) && change.class < Class::DataLoss;
+    let unbuilt = is_unbuilt.then(|| {
         let gap = BuildGap::of(&change.before, &change.after);
         ("Why its effect is unknown (untrusted)", gap.reason)
     });

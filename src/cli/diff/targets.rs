@@ -434,11 +434,12 @@ fn drop_untouched_modules(config: &mut Config, changed: &[String], files: &Repos
     };
     let (manuals, others): (Vec<_>, Vec<_>) =
         changed.iter().partition(|path| is_documentation(path));
-    let manuals = BTreeSet::from_iter(manuals.into_iter().map(|path| split(path).1));
+    let manuals =
+        BTreeSet::from_iter(manuals.into_iter().flat_map(|path| path.rsplit('/').take(2)));
     let is_manifest = |path: &&String| object::is_manifest_name(path) && !is_module_file(path);
     if others.iter().all(is_manifest)
         && !changed.iter().any(is_in_module)
-        && (manuals.is_empty() || !code_may_name(&manuals, files))
+        && (manuals.is_empty() || !(others.is_empty() || code_may_name(&manuals, files)))
     {
         retain_targets(config, |target| target.as_module().is_none());
     }

@@ -43,7 +43,7 @@ fn an_ignored_field_softens_only_its_own_alarm_and_is_not_refused() {
     ]);
     for (edits, start) in [
         ("-e 's/replicas: 2/replicas: 0/' -e s/web:1/web:2/", "OUTAGE (possible)"),
-        ("-e s/slow/fast/ -e s/1Gi/2Gi/", "DATA-LOSS (possible)"),
+        ("-e s/slow/fast/ -e s/1Gi/2Gi/", "DATA-LOSS:"),
         ("-e s/slow/fast/ -e s/WriteOnce/WriteMany/", "WILL NOT APPLY"),
     ] {
         let text = review(&team, &format!("git checkout -q .; sed -i {edits} app/*"));
@@ -341,13 +341,15 @@ fn a_new_policy_that_allows_everything_cuts_off_no_relabelled_pod() {
 }
 
 #[test]
-fn a_new_policy_exposes_no_relabelled_client() {
+fn a_new_policy_exposes_a_relabelled_client_only_by_a_new_label() {
     let team = without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", WEB)]);
     let policy = "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: db, namespace: shop}\n\
         spec: {podSelector: {matchLabels: {app: db}}, ingress: [{from: [{podSelector: {matchLabels: {app: web}}}]}]}\n";
     team.write("app/policy.yaml", policy);
     let text = review(&team, "sed -i 's/{labels: {app: web/&, version: two/' app/web.yaml");
     assert!(text.contains("Deployment shop/web") && !text.contains("exposure"), "{text}");
+    let text = review(&team, "sed -i 's/app: web/version: two/' app/policy.yaml");
+    assert!(text.contains("now lets its pods through"), "{text}");
 }
 
 #[test]
@@ -374,6 +376,11 @@ fn a_cluster_is_counted_once_if_a_root_leaves_out_one_of_its_applications() {
     let text = review(&team, "sed -i s/web:1/web:2/ a/web.yaml");
     assert!(text.contains("Plan: 1 to change"), "{text}");
     let text = review(&team, "git checkout -q .; sed -i 's/name: c/name: e/' c/a.yaml");
+    assert!(text.contains("ConfigMap shop/e"), "{text}");
+    team.ok(
+        "git checkout -q .; echo '# - edge/c.yaml' >>root/kustomization.yaml; git commit -qam off",
+    );
+    let text = review(&team, "sed -i 's/name: c/name: e/' c/a.yaml");
     assert!(text.contains("Not understood: c/a.yaml"), "{text}");
 }
 
@@ -425,4 +432,52 @@ fn a_comment_with_a_hidden_line_stays_one_comment() {
     let comment = "# It was off\\n  # password: Zx81kq0Pw7vT3m\\n  # until today.\\n  replicas: 3";
     let text = review(&team, &format!("sed -i 's/replicas: 2/{comment}/' app/web.yaml"));
     assert!(text.contains("It was off (a line is hidden) until today."), "{text}");
+}
+
+#[test]
+fn two_roots_that_patch_one_application_are_two_clusters() {
+    let shared = application("path: none").replace("destination: {", "destination: {name: edge, ");
+    let root = |name: &str, more: &str| {
+        format!(
+            "resources: [../../base{more}]\npatches:\n- target: {{name: app}}\n  \
+             patch: '[{{op: replace, path: /spec/source/path, value: envs/{name}}}]'\n"
+        )
+    };
+    let team = without_project(&[
+        ("base/kustomization.yaml", "resources: [app.yaml]\n"),
+        ("base/app.yaml", &shared),
+        ("clusters/prod/kustomization.yaml", &root("prod", "")),
+        ("clusters/staging/kustomization.yaml", &root("staging", ", more.yaml")),
+        (
+            "clusters/staging/more.yaml",
+            &application("path: more").replace("name: app", "name: more"),
+        ),
+        ("envs/prod/web.yaml", WEB),
+        ("envs/staging/web.yaml", WEB),
+        ("more/a.yaml", &config_map("a")),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ envs/*/web.yaml");
+    assert!(text.contains("in prod and staging"), "{text}");
+}
+
+#[test]
+fn a_change_of_a_suspended_application_is_said_to_wait() {
+    let suspended = FLUX.replace("prune: true", "prune: true, suspend: true");
+    let team = without_project(&[("cluster/app.yaml", &suspended), ("app/web.yaml", WEB)]);
+    let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+    assert!(text.contains("only when it is resumed"), "{text}");
+    let text = review(&team, "sed -i 's/, suspend: true//' cluster/app.yaml");
+    assert!(!text.contains("only when it is resumed"), "{text}");
+}
+
+#[test]
+fn the_first_line_counts_deleted_claims_of_all_sizes() {
+    let larger = CLAIM.replace("uploads", "videos").replace("1Gi", "9Gi");
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/web.yaml", WEB),
+        ("app/claim.yaml", &format!("{CLAIM}---\n{larger}")),
+    ]);
+    let text = review(&team, "rm app/claim.yaml");
+    assert!(text.lines().next().unwrap().contains("(1Gi) and 1 more"), "{text}");
 }

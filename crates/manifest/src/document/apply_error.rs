@@ -113,4 +113,6 @@ pub enum PlanWarningCause {
     IgnoredEdit,
     /// Argo CD updates an object, but leaves one of its edited fields as it is.
     IgnoredField,
+    /// Flux applies nothing of an application until it is resumed.
+    Suspended,
 }

@@ -164,7 +164,7 @@ fn assess_unknown_effect(change: &ChangeView<'_>) -> Assessment {
     let mut unknown = effect_unknown();
     if change.before.get("uninstalled").is_some() {
         unknown.class = Class::DataLoss;
-        let says = "Flux uninstalls the release, and not all of its objects are known";
+        let says = "Flux uninstalls the old chart if it is installed, and not all of its objects are known";
         unknown.reasons =
             vec![reason(unknown.class, Certainty::Possible, "gitops.uninstalled", says)];
         return unknown;

@@ -74,7 +74,7 @@ impl Engine {
             reads.iter().flat_map(|(own, paths)| paths.iter().filter(move |one| one != own));
         let included: BTreeSet<&String> = included.collect();
         let mut found = BTreeMap::new();
-        for (file, controller) in declarations {
+        for (&file, &controller) in &declarations {
             let charts = ancestors_and_root(file).map(|folder| join(folder, "Chart.yaml"));
             let outermost =
                 reads.iter().filter(|(own, all)| all.contains(file) && !included.contains(*own));
@@ -86,7 +86,16 @@ impl Engine {
             marks.extend(chart.filter(|_| !is_stray));
             let is_in_plain_folder = !is_stray && tree.kustomization(split(file).0).is_none();
             if marks.is_empty() && is_in_plain_folder {
-                marks.push(file.clone());
+                let is_of_argo_cd = self.setup.reads_more && controller == Renderer::Argocd;
+                match lister_of_neighbors(file, &reads, &declarations).filter(|_| is_of_argo_cd) {
+                    None => marks.push(file.clone()),
+                    Some(lister) if has_in_comment(lister, split(file).1, tree) => {}
+                    // The directory as a whole would deploy those neighbors a second time.
+                    Some(_) => {
+                        let alone = Candidate { controller, marks: [file.clone()].into() };
+                        found.insert(file.clone(), alone);
+                    }
+                }
             } else if marks.is_empty() && deploys_own_folder(file, tree) {
                 found.insert(file.clone(), Candidate { controller, marks: [file.clone()].into() });
             }
@@ -177,6 +186,25 @@ fn root_above<'f>(folder: &'f str, instance_roots: &'f BTreeSet<String>, tree: &
         return split(folder).0;
     }
     instance_roots.iter().rfind(|root| is_within(folder, root)).map_or(folder, String::as_str)
+}
+
+/// The kustomization above a file that lists other applications of its directory one by one.
+fn lister_of_neighbors<'t>(
+    file: &str,
+    reads: &BTreeMap<&'t String, BTreeSet<String>>,
+    declarations: &BTreeMap<&String, Renderer>,
+) -> Option<&'t String> {
+    let directory = split(file).0;
+    let is_neighbor = |path: &String| split(path).0 == directory && declarations.contains_key(path);
+    let mut above = reads.iter().filter(|(own, _)| is_within(file, split(own).0));
+    above.find(|(_, paths)| paths.iter().any(is_neighbor)).map(|(own, _)| *own)
+}
+
+fn has_in_comment(kustomization: &str, name: &str, tree: &Tree) -> bool {
+    let bytes = tree.files.get(kustomization).and_then(|blob| blob.loaded());
+    let text = String::from_utf8_lossy(bytes.unwrap_or_default());
+    let mut comments = text.lines().map(str::trim).filter(|line| line.starts_with('#'));
+    comments.any(|line| line.ends_with(&format!("/{name}")))
 }
 
 /// Where no cluster gets a folder as a whole, gives each of its files a candidate instead.

@@ -124,23 +124,6 @@ impl Deployment {
             && applications.iter().all(is_deployed)
     }
 
-    /// Whether most of its applications name a cluster, and the larger `other` deploys the same ones there.
-    /// Then `other` lists its files one by one, and has left out the rest.
-    fn is_mostly_deployed_by(&self, other: &Self) -> bool {
-        let Some((root, applications)) = self.nodes.split_first() else { return false };
-        // As it is written, because only `other` may know the name of a server.
-        let place = |Node { application, .. }: &Node| {
-            (application.id(), application.spec().at("destination").to_string())
-        };
-        let of_other = BTreeSet::from_iter(other.nodes.iter().map(place));
-        let remote = applications.iter().filter(|node| !node.application.destination.is_empty());
-        let shared = remote.filter(|node| of_other.contains(&place(node)));
-        let mut read = other.nodes.iter().flat_map(|node| &node.inputs.paths);
-        self.nodes.len() < other.nodes.len()
-            && shared.count() * 2 > applications.len()
-            && read.any(|path| root.inputs.paths.iter().any(|own| is_within(path, own)))
-    }
-
     fn deploys_own_files(&self) -> bool {
         let mut applications =
             self.nodes.iter().filter(|node| node.application.kind != Kind::EntryPoint);
@@ -284,9 +267,7 @@ impl Engine {
         let all = Vec::from_iter(chosen.iter().map(|(_, deployment, _)| Arc::clone(deployment)));
         chosen.retain(|(_, deployment, _)| {
             !all.iter().any(|other| {
-                deployment.is_copy_of(other, project)
-                    || deployment.is_part_of(other, project)
-                    || deployment.is_mostly_deployed_by(other)
+                deployment.is_copy_of(other, project) || deployment.is_part_of(other, project)
             })
         });
         for (entry, deployment, _) in chosen {

@@ -7,10 +7,12 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{PlanWarning, PlanWarningCause};
+use countersign_manifest::hook;
 use countersign_manifest::kustomization::first_document;
 use serde_json::{Value, json};
 
 use super::application::{Application, Kind};
+use super::discover::Node;
 use super::manifests::Layout;
 use super::pattern::{Wildcard, glob};
 use super::prune::has_flux_mark;
@@ -63,6 +65,20 @@ pub(super) fn report(old: &Layout<'_>, new: &Layout<'_>, report: &mut BuildRepor
     }
 }
 
+/// One warning for each changed application that is suspended, and was before.
+pub(super) fn of_suspended(old: &[&Node], changed: &[&Node]) -> Vec<PlanWarning> {
+    let suspended = |nodes: &[&Node]| {
+        let all = nodes.iter().map(|node| &node.application);
+        BTreeSet::from_iter(all.filter(|one| one.spec().is_true("suspend")).map(Application::id))
+    };
+    let warning = |subject: &String| PlanWarning {
+        cause: PlanWarningCause::Suspended,
+        subject: subject.clone(),
+        message: "is suspended, so its changes take effect only when it is resumed".to_owned(),
+    };
+    suspended(old).intersection(&suspended(changed)).map(warning).collect()
+}
+
 /// Both arguments have the old and the new side.
 fn ignored_edit(owners: [&Application; 2], texts: [&String; 2]) -> Option<IgnoredEdit> {
     let [old_owner, owner] = owners;
@@ -73,7 +89,11 @@ fn ignored_edit(owners: [&Application; 2], texts: [&String; 2]) -> Option<Ignore
     }
     let [before, after] = texts.map(|text| first_document(text.as_bytes()).ok().flatten());
     let (before, after) = before.zip(after)?;
-    if is_flux { ignored_by_flux(&after) } else { ignored_by_argo_cd(owners, before, after) }
+    match is_flux {
+        true => ignored_by_flux(&after),
+        false if hook::is_made_anew(&after) => None,
+        false => ignored_by_argo_cd(owners, before, after),
+    }
 }
 
 fn ignored_by_flux(object: &Value) -> Option<IgnoredEdit> {

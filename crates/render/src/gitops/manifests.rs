@@ -348,6 +348,7 @@ impl Engine {
         if self.setup.reads_more {
             super::faults::report_undecrypted_secrets(&old_files, &new_files, &mut report);
             super::ignored_edits::report(&old_files, &new_files, &mut report);
+            report.warnings.extend(super::ignored_edits::of_suspended(&old, &changed));
         }
         let unreleased =
             |node: &&Node| super::faults::unreleased_chart(node, &before.tree, &after.tree);

@@ -7,7 +7,7 @@ use countersign_manifest::document::effect::{
     Class, Effect, PlanWarning, PlanWarningCause, subject_of,
 };
 use countersign_manifest::document::operation::ResourceRef;
-use countersign_risk::objects::assessment::{Assessment, Reason};
+use countersign_risk::objects::assessment::Assessment;
 
 use super::object::{ObjectChange, Part, Restart};
 use crate::span::Span;
@@ -42,19 +42,18 @@ impl<'e> IgnoredEdits<'e> {
             if !description.risk.is_dangerous() && description.risk.flags.is_empty() {
                 description.effects.clear();
             }
+        } else if description.restart != Restart::None
+            && fields.iter().any(|field| field.as_str().starts_with("/spec/template"))
+        {
+            description.effects.push(vec![Span::text("no restart follows from an ignored field")]);
         }
         let notes =
             warnings.iter().map(|one| vec![Span::explanation(&one.message), Span::text(".")]);
         description.parts.splice(0..0, notes.map(Part::Note));
         let reasons = assessment.into_iter().flat_map(|assessment| &assessment.reasons);
         let mut alarms = reasons.filter(|reason| reason.class >= Class::Outage);
-        let immutable = &object.change.replace_paths;
-        let is_replacement_ignored = !immutable.is_empty() && immutable.iter().all(is_ignored);
-        let depends_on_edit = |reason: &Reason| {
-            is_ignored(&reason.path) || (is_replacement_ignored && reason.path.as_str().is_empty())
-        };
         // An object that moves can be deleted, whatever its fields are.
-        if object.story.is_none() && alarms.all(depends_on_edit) {
+        if object.story.is_none() && alarms.all(|reason| is_ignored(&reason.path)) {
             object.make_conditional("only once the edit is applied");
         }
     }

@@ -361,11 +361,17 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
     // Objects that change alike share a row, and a sentence.
     let mut told = BTreeSet::from([position]);
     if object.renamed_to.is_none() {
+        // Claims of different sizes have rows of their own.
+        let is_same_loss = |other: &Description| {
+            is_lost
+                && (other.verb, &other.risk) == (object.description.verb, &object.description.risk)
+        };
         let is_alike = |other: &Entry<'_>| {
             (&other.plans, &other.first.story) == (&entry.plans, &object.story)
                 && other.first.renamed_to.is_none()
                 && (other.first.description.is_same_edit(&object.description)
-                    || other.first.description.is_same_danger(&object.description))
+                    || other.first.description.is_same_danger(&object.description)
+                    || (other.id.kind == entry.id.kind && is_same_loss(&other.first.description)))
         };
         told.extend(
             entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),
@@ -394,7 +400,8 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
             };
             told.extend((0..entries.len()).filter(is_renamed));
             // The parts that change make sense only beside the whole name.
-            brief_action = Some(with_verb("deletes "));
+            let loses_data = object.description.risk.class == Class::DataLoss;
+            brief_action = Some(with_verb(if loses_data { "deletes " } else { "replaces " }));
             let (old, new) = renames::changed_part(&object.id.name, &new.name);
             let renaming =
                 vec![Span::text("renaming "), Span::name(old), Span::text(" to "), Span::name(new)];

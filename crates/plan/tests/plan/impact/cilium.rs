@@ -63,3 +63,28 @@ fn rules_may_merge_but_lose_no_port_or_request() {
         ],
     );
 }
+
+#[test]
+fn what_is_not_compared_is_never_harmless() {
+    let host = json!({"fromEntities": ["host"]});
+    let requires = |name: &str| json!([host, {"fromRequires": [{"matchLabels": {"env": name}}]}]);
+    let parsed = |name: &str| json!([{"toPorts": [{"rules": {"l7proto": name}}]}]);
+    let range = json!({"fromCIDR": ["10.0.0.0/8"]});
+    let combined = json!([{"fromEntities": ["host"], "fromCIDR": ["10.0.0.0/8"]}]);
+    let icmp = |fields: Value| json!([{"icmps": [{"fields": fields}]}]);
+    check(
+        "ingress",
+        &[
+            (&requires("prod"), &requires("dev"), "O~", "exposure"),
+            (&json!([host]), &requires("dev"), "O~", "exposure"),
+            (&parsed("memcache"), &parsed("cassandra"), "O~", "exposure"),
+            (&json!([host, range]), &combined, "O~", "exposure"),
+            (
+                &icmp(json!([{"type": 8}])),
+                &icmp(json!([{"type": 8}, {"type": 3}])),
+                "M!",
+                "exposure",
+            ),
+        ],
+    );
+}

@@ -31,16 +31,49 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
     for direction in Direction::BOTH {
         let [old, new] = [context.before(), context.after()].map(|side| rules(side, direction));
-        if let Some(lost) = beyond(&old, &new).next() {
-            let says = format!("no longer allows some traffic{}", describe_port(lost.port));
-            out.add(OUTAGE, POSSIBLE, "cilium.allows-less", says);
+        check_losses(&old, &new, out);
+        check_gains(&old, &new, direction, out);
+    }
+}
+
+fn check_losses(old: &[Rule<'_>], new: &[Rule<'_>], out: &mut Findings) {
+    const RULE: &str = "cilium.allows-less";
+    if let Some(lost) = beyond(old, new).next() {
+        let port = if let Port::Listed(port, _) = lost.port { port } else { &Value::Null };
+        out.add(
+            OUTAGE,
+            POSSIBLE,
+            RULE,
+            format!("no longer allows some traffic{}", describe_port(port)),
+        );
+    } else if uncompared(old, new).next().is_some()
+        || uncompared(new, old).any(|rule| rule.limits_others() || rule.peer_fields().count() > 1)
+    {
+        out.add(OUTAGE, POSSIBLE, RULE, "a rule that is not compared may block some traffic");
+    }
+}
+
+fn check_gains(old: &[Rule<'_>], new: &[Rule<'_>], direction: Direction, out: &mut Findings) {
+    const RULE: &str = "cilium.allows-more";
+    let is_unknown =
+        uncompared(new, old).next().is_some() || uncompared(old, new).any(Rule::limits_others);
+    if is_unknown {
+        out.mark_unexamined();
+    }
+    let mut gained = beyond(new, old).peekable();
+    let is_to_world = |rule: Rule<'_>| rule.peers().into_iter().any(Peer::is_world);
+    match (direction, gained.peek().is_some()) {
+        (Direction::Ingress, true) => out.flag(Flag::Exposure, RULE, "lets more traffic in"),
+        (Direction::Ingress, false) if is_unknown => {
+            out.flag(Flag::Exposure, RULE, "may let more traffic in");
         }
-        let mut gained = beyond(&new, &old);
-        if direction == Direction::Ingress && gained.next().is_some() {
-            out.flag(Flag::Exposure, "cilium.allows-more", "lets more traffic in");
-        } else if gained.any(|permission| permission.peer.is_world()) {
+        (Direction::Egress, _)
+            if gained.any(|one| one.peer.is_world()) || uncompared(new, old).any(is_to_world) =>
+        {
             out.flag(Flag::Exposure, "cilium.allows-world", "lets traffic out to any address");
         }
+        (Direction::Egress, true) => out.leave_to_people(),
+        (Direction::Ingress | Direction::Egress, false) => {}
     }
 }
 
@@ -67,11 +100,17 @@ fn rules(policy: &Value, direction: Direction) -> Vec<Rule<'_>> {
     all
 }
 
-/// What `own` allows and `others` do not.
+/// The rules that only `own` has, and that say more than is compared here.
+fn uncompared<'p>(own: &[Rule<'p>], others: &[Rule<'p>]) -> impl Iterator<Item = Rule<'p>> {
+    own.iter().copied().filter(|rule| !rule.is_compared() && !others.contains(rule))
+}
+
+/// What `own` allows and `others` do not, as far as their rules are compared.
 fn beyond<'p>(own: &[Rule<'p>], others: &[Rule<'p>]) -> impl Iterator<Item = Permission<'p>> {
-    let permitted = others.iter().flat_map(|rule| rule.permissions());
+    let compared = others.iter().filter(|rule| rule.is_compared());
+    let permitted = compared.flat_map(|rule| rule.permissions());
     let permitted = Vec::from_iter(permitted.take(MAX_PERMISSIONS));
-    let edited = own.iter().filter(|rule| !others.contains(rule));
+    let edited = own.iter().filter(|rule| rule.is_compared() && !others.contains(rule));
     let asked = edited.flat_map(|rule| rule.permissions()).enumerate();
     let missing = asked.filter(move |(count, one)| {
         *count >= MAX_PERMISSIONS || !permitted.iter().any(|other| other.covers(one))
@@ -85,94 +124,126 @@ impl<'p> Rule<'p> {
         field.strip_prefix(self.direction.preposition()).filter(|rest| PEER_FIELDS.contains(rest))
     }
 
+    fn peer_fields(self) -> impl Iterator<Item = (&'p str, &'p Value)> {
+        let fields = members(self.body, "").filter(|(_, items)| !items.is_null());
+        fields.filter_map(move |(field, items)| Some((self.peer_type(field)?, items)))
+    }
+
+    /// `fromRequires` and `toRequires` also hold for the other rules of their direction.
+    fn limits_others(self) -> bool {
+        members(self.body, "").any(|(field, _)| field.ends_with("Requires"))
+    }
+
+    /// Whether it has only one type of peers, ports, and lists of requests. Cilium refuses most
+    /// combinations of types.
+    fn is_compared(self) -> bool {
+        let has_only_requests = |entry| {
+            members(entry, "").all(|(field, _)| matches!(field, "ports" | "rules"))
+                && members(entry, "/rules")
+                    .all(|(name, _)| matches!(name, "dns" | "http" | "kafka"))
+        };
+        let is_known =
+            |field| matches!(field, "icmps" | "toPorts") || self.peer_type(field).is_some();
+        members(self.body, "").all(|(field, _)| is_known(field))
+            && self.peer_fields().count() <= 1
+            && list(self.body, "/toPorts").iter().all(has_only_requests)
+    }
+
     /// A rule without a field for peers is for all of them, unless it has no ports either.
     fn peers(self) -> Vec<Peer<'p>> {
-        let fields = members(self.body, "").filter(|(_, items)| !items.is_null());
-        let fields = fields.filter_map(|(field, items)| Some((self.peer_type(field)?, items)));
-        let fields = Vec::from_iter(fields);
-        if fields.is_empty() {
-            let has_ports = ["/toPorts", "/icmps"].iter().any(|at| !list(self.body, at).is_empty());
-            return Vec::from_iter(has_ports.then_some(Peer::Any));
+        if self.peer_fields().next().is_none() {
+            return Vec::from_iter((self.ports() != [Port::Any]).then_some(Peer::Any));
         }
         let mut peers = Vec::new();
-        for (peer_type, items) in fields {
+        for (peer_type, items) in self.peer_fields() {
             peers.extend(list(items, "").iter().map(|item| Peer::Listed(peer_type, item)));
         }
         peers
     }
 
-    /// Each port with its entry of `toPorts`. Null stands for all ports.
-    fn ports(self) -> Vec<(&'p Value, &'p Value)> {
+    fn ports(self) -> Vec<Port<'p>> {
         let mut ports = Vec::new();
-        for entry in or_all(list(self.body, "/toPorts")) {
-            ports.extend(or_all(list(entry, "/ports")).iter().map(|port| (port, entry)));
+        for entry in list(self.body, "/toPorts") {
+            ports
+                .extend(or_all(list(entry, "/ports")).iter().map(|port| Port::Listed(port, entry)));
         }
-        ports
-    }
-
-    /// Its other fields, such as `authentication` and `icmps`.
-    fn conditions(self) -> impl Iterator<Item = (&'p str, &'p Value)> {
-        let fields = members(self.body, "");
-        fields.filter(move |(field, _)| *field != "toPorts" && self.peer_type(field).is_none())
+        for entry in list(self.body, "/icmps") {
+            ports.extend(list(entry, "/fields").iter().map(Port::Icmp));
+        }
+        if ports.is_empty() { vec![Port::Any] } else { ports }
     }
 
     fn permissions(self) -> impl Iterator<Item = Permission<'p>> {
         self.peers().into_iter().flat_map(move |peer| {
-            let ports = self.ports().into_iter();
-            ports.map(move |(port, entry)| Permission { rule: self, peer, port, entry })
+            self.ports().into_iter().map(move |port| Permission { pods: self.pods, peer, port })
         })
     }
 }
 
 /// Traffic with one peer on one port or range.
 struct Permission<'p> {
-    rule: Rule<'p>,
+    /// As in [`Rule`].
+    pods: [Option<&'p Value>; 2],
     peer: Peer<'p>,
-    port: &'p Value,
-    /// The item of `toPorts`, which may limit the requests.
-    entry: &'p Value,
+    port: Port<'p>,
 }
 
 impl Permission<'_> {
     fn covers(&self, narrow: &Self) -> bool {
-        self.rule.pods == narrow.rule.pods
-            && port_covers(self.port, narrow.port)
-            && self.peer.covers(narrow.peer)
-            && requests_cover(self.entry, narrow.entry)
-            && self.rule.conditions().eq(narrow.rule.conditions())
+        self.pods == narrow.pods && self.port.covers(narrow.port) && self.peer.covers(narrow.peer)
     }
 }
 
-fn port_covers(wide: &Value, narrow: &Value) -> bool {
+#[derive(Clone, Copy, PartialEq)]
+enum Port<'p> {
+    Any,
+    /// A port, or null for all of them, and its item of `toPorts`, which may limit the requests.
+    Listed(&'p Value, &'p Value),
+    /// A type of ICMP messages.
+    Icmp(&'p Value),
+}
+
+impl Port<'_> {
+    fn covers(self, narrow: Self) -> bool {
+        match (self, narrow) {
+            (Self::Listed(wide, wide_entry), Self::Listed(narrow, entry)) => {
+                numbers_cover(wide, narrow) && requests_cover(wide_entry, entry)
+            }
+            (Self::Any, Self::Listed(_, entry)) => requests_cover(&Value::Null, entry),
+            _ => self == Self::Any || self == narrow,
+        }
+    }
+}
+
+/// Unlike a NetworkPolicy, Cilium writes ports as text, and has `ANY` as its default protocol.
+fn numbers_cover(wide: &Value, narrow: &Value) -> bool {
     let protocol = |port| Some(text(port, "/protocol")).filter(|name| !matches!(*name, "" | "ANY"));
+    // `None` for a name.
     let range = |port: &Value| {
         let [first, last] = ["port", "endPort"]
-            .map(|field| port.get(field).map(to_text).filter(|number| number != "0"));
-        match (first, last) {
-            (None, _) => "all".to_owned(),
-            (Some(first), None) => first.into_owned(),
-            (Some(first), Some(last)) => format!("{first}-{last}"),
+            .map(|field| port.get(field).map_or(Ok(0), |number| to_text(number).parse::<u16>()));
+        match (first.ok()?, last.ok()?) {
+            (0, 0) => Some((0, u16::MAX)),
+            (first, last) => Some((first, last.max(first))),
         }
     };
     protocol(wide).is_none_or(|name| protocol(narrow) == Some(name))
-        && Admitted::new([range(wide).as_str()]).covers(&range(narrow))
+        && match (range(wide), range(narrow)) {
+            (Some((from, to)), Some((first, last))) => from <= first && last <= to,
+            (all, _) => all == Some((0, u16::MAX)) || wide.get("port") == narrow.get("port"),
+        }
 }
 
 /// Whether an item of `toPorts` admits all requests that another does.
 fn requests_cover(wide: &Value, narrow: &Value) -> bool {
-    let settings =
-        |entry| members(entry, "").filter(|(field, _)| !matches!(*field, "ports" | "rules"));
-    let is_unlimited = |protocol: &str| list(wide, &format!("/rules/{protocol}")).is_empty();
-    let keeps = |(protocol, requests): (&str, &Value)| {
-        let own = list(wide, &format!("/rules/{protocol}"));
-        // `toFQDNs` learns its addresses from the rules for DNS, so those must stay.
-        (is_unlimited(protocol) && protocol != "dns")
-            || list(requests, "").iter().all(|request| own.contains(request))
-    };
-    let is_newly_limited = members(wide, "/rules").any(|(protocol, _)| {
-        !is_unlimited(protocol) && list(narrow, &format!("/rules/{protocol}")).is_empty()
-    });
-    settings(wide).eq(settings(narrow)) && !is_newly_limited && members(narrow, "/rules").all(keeps)
+    ["/rules/dns", "/rules/http", "/rules/kafka"].into_iter().all(|at| {
+        match (list(wide, at), list(narrow, at)) {
+            // `toFQDNs` learns its addresses from the rules for DNS, so those must stay.
+            ([], requests) => requests.is_empty() || at != "/rules/dns",
+            (_, []) => false,
+            (own, requests) => requests.iter().all(|request| own.contains(request)),
+        }
+    })
 }
 
 #[derive(Clone, Copy, PartialEq)]

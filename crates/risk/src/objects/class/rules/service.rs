@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Flag;
-use serde_json::Value;
+use countersign_manifest::document::json::walk;
+use serde_json::{Map, Value};
 
 use super::workload::has_rollout;
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
@@ -219,7 +220,12 @@ fn check_deletion(context: &RuleContext<'_>, out: &mut Findings) {
 fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
     let id = &context.case.id;
     let pods = |object| template(&id.group, &id.kind, object).and_then(labels);
-    let relabelled = pods(context.before()) != pods(context.after());
+    let [old, new] = [context.before(), context.after()].map(pods);
+    let relabelled = old != new;
+    let keys = old.into_iter().chain(new).flat_map(Map::keys);
+    let changed_labels = Vec::from_iter(keys.filter(|key| {
+        old.and_then(|labels| labels.get(*key)) != new.and_then(|labels| labels.get(*key))
+    }));
     let resized = declared_pods(id, context.before()) != declared_pods(id, context.after());
     let mut told = BTreeSet::new();
     for row in [edge_types::SELECTS, edge_types::PORT] {
@@ -261,13 +267,18 @@ fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
             out.add(if left { DISRUPTIVE } else { OUTAGE }, certainty, rule, says);
         }
     }
-    check_policies(context, relabelled, out);
+    check_policies(context, &changed_labels, out);
 }
 
-fn check_policies(context: &RuleContext<'_>, is_relabelled: bool, out: &mut Findings) {
+fn check_policies(context: &RuleContext<'_>, changed_labels: &[&String], out: &mut Findings) {
     // The change of such a policy has the findings, as it would if the workload did not change.
     let is_cause = |policy| {
-        context.change_for(policy).is_some_and(|cause| !is_relabelled || cause.before.is_null())
+        let cause = context.change_for(policy);
+        cause.is_some_and(|cause| changed_labels.is_empty() || cause.before.is_null())
+    };
+    let admits_old_labels = |policy| {
+        let cause = context.change_for(policy);
+        cause.is_some_and(|cause| !changed_labels.iter().any(|key| asks_for(cause.after, key)))
     };
     for edge in context.outgoing(edge_types::POLICY) {
         let policy = quote::object(&edge.to);
@@ -286,7 +297,7 @@ fn check_policies(context: &RuleContext<'_>, is_relabelled: bool, out: &mut Find
         if edge.before && !edge.after {
             let says = format!("{policy} no longer lets its pods through");
             out.add(OUTAGE, POSSIBLE, "policy.peer-lost", says);
-        } else if edge.after && !edge.before && is_cause(&edge.to) {
+        } else if edge.after && !edge.before && admits_old_labels(&edge.to) {
             out.leave_to_people();
         } else if edge.after && !edge.before {
             let says = format!("{policy} now lets its pods through");
@@ -300,4 +311,10 @@ fn check_policies(context: &RuleContext<'_>, is_relabelled: bool, out: &mut Find
             format!("{} no longer protects its pods", quote::object(&edge.to)),
         );
     }
+}
+
+/// Whether a selector of a policy has a label.
+fn asks_for(policy: &Value, label: &str) -> bool {
+    let mut parts = policy.get("spec").into_iter().flat_map(walk);
+    parts.any(|part| part.get(label).is_some() || part == label)
 }

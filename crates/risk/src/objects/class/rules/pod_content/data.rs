@@ -131,6 +131,9 @@ fn check_mounts(
                     quote::name(moved.path)
                 )
             }
+            (None, None) if is_on_read_only_root(container.after, mount.path) => {
+                format!("{path} is no longer on claim {claim}, so its pods may not find their data")
+            }
             (None, None) => format!(
                 "{path} is no longer on claim {claim}; what is written there is lost at each restart"
             ),
@@ -143,4 +146,11 @@ fn check_mounts(
         let class = if mount.is_read_only { OUTAGE } else { DATA_LOSS };
         out.add_at(&at, class, POSSIBLE, "pod.claim-mount", says);
     }
+}
+
+/// Whether nothing can be written at a path.
+fn is_on_read_only_root(container: &Value, path: &str) -> bool {
+    let mut mounts = list(container, "/volumeMounts").iter();
+    container.pointer("/securityContext/readOnlyRootFilesystem") == Some(&Value::Bool(true))
+        && !mounts.any(|mount| is_within(path, text(mount, "/mountPath").trim_end_matches('/')))
 }
