@@ -276,6 +276,13 @@ fn relative<'p>(folder: &str, path: &'p str) -> &'p str {
     }
 }
 
+/// The items of lists that the text of a kustomization has only as comments.
+pub fn commented_items(kustomization: &str) -> impl Iterator<Item = &str> {
+    kustomization
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix('#')?.trim().strip_prefix("- "))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,7 +10,7 @@ use countersign_commands::targets::gitops::survey_tree;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::Renderer;
-use countersign_manifest::kustomization::{is_within, resolve, resources, split};
+use countersign_manifest::kustomization::{commented_items, is_within, resolve, resources, split};
 use countersign_manifest::object;
 use countersign_project::config::{Config, Exclude, Target};
 use countersign_project::environment_names::{environment_in, or_default};
@@ -377,12 +377,6 @@ fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
         let text = kustomization_in(above, files).unwrap_or_default();
         commented_items(&text).any(|item| resolve(above, item).as_deref() == Some(directory))
     })
-}
-
-fn commented_items(kustomization: &str) -> impl Iterator<Item = &str> {
-    kustomization
-        .lines()
-        .filter_map(|line| line.trim().strip_prefix('#')?.trim().strip_prefix("- "))
 }
 
 /// Says so if a kustomization above a file has its directory, or a manifest in that, only as a comment.

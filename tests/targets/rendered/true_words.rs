@@ -43,13 +43,19 @@ fn an_ignored_field_softens_only_its_own_alarm_and_is_not_refused() {
     ]);
     for (edits, start) in [
         ("-e 's/replicas: 2/replicas: 0/' -e s/web:1/web:2/", "OUTAGE (possible)"),
-        ("-e s/slow/fast/ -e s/1Gi/2Gi/", "DATA-LOSS:"),
+        ("-e s/slow/fast/ -e s/1Gi/2Gi/", "DATA-LOSS (possible): changes"),
         ("-e s/slow/fast/ -e s/WriteOnce/WriteMany/", "WILL NOT APPLY"),
     ] {
         let text = review(&team, &format!("git checkout -q .; sed -i {edits} app/*"));
         assert!(text.starts_with(start) && text.contains("is not updated by Argo CD"), "{text}");
         assert!(!text.contains("storageClassName: is immutable"), "{text}");
     }
+    team.ok("git checkout -q .; sed -i 's|/metadata/labels|/spec/template/spec/containers/0/image|' root/app.yaml; git commit -qam image");
+    let text = review(
+        &team,
+        "sed -i -e s/web:1/web:2/ -e 's/replicas: 2/replicas: 2\\n  minReadySeconds: 5/' app/web.yaml",
+    );
+    assert!(text.contains("image is not updated") && !text.contains("restart"), "{text}");
 }
 
 #[test]
@@ -376,7 +382,7 @@ fn a_cluster_is_counted_once_if_a_root_leaves_out_one_of_its_applications() {
     let text = review(&team, "sed -i s/web:1/web:2/ a/web.yaml");
     assert!(text.contains("Plan: 1 to change"), "{text}");
     let text = review(&team, "git checkout -q .; sed -i 's/name: c/name: e/' c/a.yaml");
-    assert!(text.contains("ConfigMap shop/e"), "{text}");
+    assert!(text.contains("ConfigMap shop/c -> e"), "{text}");
     team.ok(
         "git checkout -q .; echo '# - edge/c.yaml' >>root/kustomization.yaml; git commit -qam off",
     );

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::document::effect::Renderer;
-use countersign_manifest::kustomization::{is_within, split};
+use countersign_manifest::kustomization::{commented_items, is_within, split};
 use countersign_manifest::object;
 use countersign_project::environment_names::environment_in;
 use serde_json::Value;
@@ -89,7 +89,7 @@ impl Engine {
                 let is_of_argo_cd = self.setup.reads_more && controller == Renderer::Argocd;
                 match lister_of_neighbors(file, &reads, &declarations).filter(|_| is_of_argo_cd) {
                     None => marks.push(file.clone()),
-                    Some(lister) if has_in_comment(lister, split(file).1, tree) => {}
+                    Some(lister) if has_commented_out(lister, file, tree) => {}
                     // The directory as a whole would deploy those neighbors a second time.
                     Some(_) => {
                         let alone = Candidate { controller, marks: [file.clone()].into() };
@@ -200,11 +200,11 @@ fn lister_of_neighbors<'t>(
     above.find(|(_, paths)| paths.iter().any(is_neighbor)).map(|(own, _)| *own)
 }
 
-fn has_in_comment(kustomization: &str, name: &str, tree: &Tree) -> bool {
+fn has_commented_out(kustomization: &str, file: &str, tree: &Tree) -> bool {
     let bytes = tree.files.get(kustomization).and_then(|blob| blob.loaded());
     let text = String::from_utf8_lossy(bytes.unwrap_or_default());
-    let mut comments = text.lines().map(str::trim).filter(|line| line.starts_with('#'));
-    comments.any(|line| line.ends_with(&format!("/{name}")))
+    commented_items(&text)
+        .any(|item| locate(split(kustomization).0, item).is_ok_and(|path| path == file))
 }
 
 /// Where no cluster gets a folder as a whole, gives each of its files a candidate instead.

@@ -4,13 +4,15 @@ use std::collections::HashMap;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{
-    Class, Effect, PlanWarning, PlanWarningCause, subject_of,
+    Change, Class, Effect, PlanWarning, PlanWarningCause, subject_of,
 };
 use countersign_manifest::document::operation::ResourceRef;
-use countersign_risk::objects::assessment::Assessment;
+use countersign_risk::objects::assessment::{Assessment, ROLLOUT_RULE};
+use serde_json::Value;
 
-use super::object::{ObjectChange, Part, Restart};
+use super::object::{Mark, ObjectChange, Part, Restart};
 use crate::span::Span;
+use crate::verb::Verb;
 
 /// The warnings about such edits, by subject.
 pub(super) struct IgnoredEdits<'e>(HashMap<&'e str, Vec<&'e PlanWarning>>);
@@ -36,25 +38,51 @@ impl<'e> IgnoredEdits<'e> {
         let is_ignored =
             |path: &Pointer| fields.is_empty() || fields.iter().any(|field| path.is_within(field));
 
+        let reasons = assessment.map_or(&[][..], |assessment| &assessment.reasons);
+        let immutable = &object.change.replace_paths;
+        let is_replacement_ignored = !immutable.is_empty() && immutable.iter().all(is_ignored);
         let description = &mut object.description;
+        let is_plain = description.risk.flags.is_empty();
         if fields.is_empty() {
             description.restart = Restart::None;
-            if !description.risk.is_dangerous() && description.risk.flags.is_empty() {
-                description.effects.clear();
+            description.effects.retain(|_| description.risk.is_dangerous() || !is_plain);
+        } else if is_replacement_ignored {
+            // The rules have judged a replacement, and not the update that takes place.
+            description.effects.retain(|_| !is_plain);
+            description.effects.push(vec![Span::text("no rule examined its other edits")]);
+        } else if keeps_template(&object.change, &fields) {
+            description.restart = Restart::None;
+            for reason in reasons.iter().filter(|reason| reason.rule == ROLLOUT_RULE) {
+                description.effects.retain(|effect| *effect != [Span::explanation(&reason.says)]);
             }
-        } else if description.restart != Restart::None
-            && fields.iter().any(|field| field.as_str().starts_with("/spec/template"))
-        {
-            description.effects.push(vec![Span::text("no restart follows from an ignored field")]);
+        }
+        if is_replacement_ignored && object.story.is_none() {
+            (description.verb, description.mark) = (Verb::Update, Mark::Update);
         }
         let notes =
             warnings.iter().map(|one| vec![Span::explanation(&one.message), Span::text(".")]);
         description.parts.splice(0..0, notes.map(Part::Note));
-        let reasons = assessment.into_iter().flat_map(|assessment| &assessment.reasons);
-        let mut alarms = reasons.filter(|reason| reason.class >= Class::Outage);
+        let mut alarms = reasons.iter().filter(|reason| reason.class >= Class::Outage);
         // An object that moves can be deleted, whatever its fields are.
-        if object.story.is_none() && alarms.all(|reason| is_ignored(&reason.path)) {
+        if object.story.is_some() {
+            return;
+        }
+        if is_replacement_ignored {
+            object.make_conditional("it is replaced only if the ignored edit is forced");
+        } else if alarms.all(|reason| is_ignored(&reason.path)) {
             object.make_conditional("only once the edit is applied");
         }
     }
+}
+
+/// Whether the pods of a workload differ in no other than these fields.
+fn keeps_template(change: &Change, ignored: &[Pointer]) -> bool {
+    let [before, after] = [&change.before, &change.after].map(|side| {
+        let mut rest = Value::clone(side);
+        for field in ignored {
+            rest.pointer_mut(field.as_str()).map(Value::take);
+        }
+        rest
+    });
+    before.pointer("/spec/template") == after.pointer("/spec/template")
 }

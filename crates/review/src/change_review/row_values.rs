@@ -49,8 +49,9 @@ impl Assignment {
         {
             return None;
         }
+        let unescaped = serde_json::from_str::<String>(value.trim()).ok();
         let [name, value] = [name, value].map(|part| part.trim().trim_matches(['"', '\'']));
-        Some(Self::new(is_new, name, value))
+        Some(Self::new(is_new, name, unescaped.as_deref().unwrap_or(value)))
     }
 }
 

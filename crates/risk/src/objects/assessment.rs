@@ -112,6 +112,9 @@ pub(crate) const RELAXED_RULE: &str = "pod.relaxed";
 /// The explanation of a rolling restart.
 pub(crate) const RESTARTS_PODS: &str = "restarts its pods";
 
+/// The rule for what an edit of its template does to the pods of a workload.
+pub const ROLLOUT_RULE: &str = "workload.rolls";
+
 /// The explanation of the one restart that clients notice, which its class does not tell from others.
 pub(crate) const ONLY_POD_DOWN: &str = "its only pod is down while it restarts";
 

@@ -88,3 +88,13 @@ fn what_is_not_compared_is_never_harmless() {
         ],
     );
 }
+
+#[test]
+fn a_part_that_stops_denying_is_an_exposure() {
+    let mut table = Table::default();
+    let part = json!({"endpointSelector": {}, "egress": [{}]});
+    let mut policy = custom("cilium.io/v2", "CiliumNetworkPolicy", json!({}));
+    policy["specs"] = json!([{"endpointSelector": {}, "egress": [{}], "ingress": [{}]}]);
+    table.row("removed", &folder([policy]).update(NAME, "/specs/0", part), "M!", "exposure");
+    table.end();
+}

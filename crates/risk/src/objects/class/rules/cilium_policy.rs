@@ -33,6 +33,12 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         let [old, new] = [context.before(), context.after()].map(|side| rules(side, direction));
         check_losses(&old, &new, out);
         check_gains(&old, &new, direction, out);
+        // The rule file says the same about `spec`.
+        let mut of_specs = old.iter().filter(|rule| rule.pods != [None; 2]);
+        if of_specs.any(|rule| new.iter().all(|other| other.pods != rule.pods)) {
+            let says = "no longer limits this traffic of some pods, though another policy may";
+            out.flag(Flag::Exposure, "cilium.direction-removed", says);
+        }
     }
 }
 
@@ -135,7 +141,7 @@ impl<'p> Rule<'p> {
     }
 
     /// Whether it has only one type of peers, ports, and lists of requests. Cilium refuses most
-    /// combinations of types.
+    /// combinations of types, and an empty list of peers may stand for all or for none.
     fn is_compared(self) -> bool {
         let has_only_requests = |entry| {
             members(entry, "").all(|(field, _)| matches!(field, "ports" | "rules"))
@@ -146,6 +152,7 @@ impl<'p> Rule<'p> {
             |field| matches!(field, "icmps" | "toPorts") || self.peer_type(field).is_some();
         members(self.body, "").all(|(field, _)| is_known(field))
             && self.peer_fields().count() <= 1
+            && self.peer_fields().all(|(_, peers)| !list(peers, "").is_empty())
             && list(self.body, "/toPorts").iter().all(has_only_requests)
     }
 
@@ -266,7 +273,7 @@ impl<'p> Peer<'p> {
             }
             Self::Listed("CIDR", range) => is_everybody(&to_text(range)),
             Self::Listed("CIDRSet", set) => is_everybody(text(set, "/cidr")),
-            Self::Listed("FQDNs", name) => text(name, "/matchPattern") == "*",
+            Self::Listed("FQDNs", name) => matches!(text(name, "/matchPattern"), "*" | "**"),
             Self::Listed(..) => false,
         }
     }

@@ -271,7 +271,7 @@ fn check_selection_changes(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 fn check_policies(context: &RuleContext<'_>, changed_labels: &[&String], out: &mut Findings) {
-    // The change of such a policy has the findings, as it would if the workload did not change.
+    // The change of such a policy is judged as it would be if the workload did not change.
     let is_cause = |policy| {
         let cause = context.change_for(policy);
         cause.is_some_and(|cause| changed_labels.is_empty() || cause.before.is_null())

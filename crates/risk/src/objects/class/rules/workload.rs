@@ -8,7 +8,7 @@ use countersign_manifest::document::operation::Propagation;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
-use crate::objects::assessment::{ONLY_POD_DOWN, RESTARTS_PODS, ROLLOUTS_UNREAD};
+use crate::objects::assessment::{ONLY_POD_DOWN, RESTARTS_PODS, ROLLOUT_RULE, ROLLOUTS_UNREAD};
 use crate::objects::class::aliases::{
     ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -187,8 +187,6 @@ pub(super) fn restarts_pods(context: &RuleContext<'_>, template: &str) -> bool {
     context.differs(template)
         && (has_new_image || stored(context.before()) != stored(context.after()))
 }
-
-const ROLLOUT_RULE: &str = "workload.rolls";
 
 /// A rollout is an outage if several pods can all be down at once, by `Recreate` or `maxUnavailable`.
 fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
