@@ -98,3 +98,74 @@ fn a_part_that_stops_denying_is_an_exposure() {
     table.row("removed", &folder([policy]).update(NAME, "/specs/0", part), "M!", "exposure");
     table.end();
 }
+
+#[test]
+fn a_wider_form_of_peers_loses_no_traffic() {
+    let to = |field: &str, peer: Value| json!([{field: [peer]}]);
+    let host = to("toCIDR", json!("10.1.0.1/32"));
+    let except = |hole: &str| to("toCIDRSet", json!({"cidr": "10.0.0.0/8", "except": [hole]}));
+    let entity = |name: &str| to("toEntities", json!(name));
+    let web = to("toEndpoints", json!({"matchLabels": {"app": "web"}}));
+    let group = |name: &str| to("toCIDRSet", json!({"cidrGroupRef": name}));
+    check(
+        "egress",
+        &[
+            (&host, &except("10.2.0.0/16"), "M!", "."),
+            (&host, &except("10.1.0.0/16"), "O~", "."),
+            (&group("office"), &group("partners"), "O~", "."),
+            (&host, &entity("world"), "M!", "exposure"),
+            (&web, &entity("cluster"), "M!", "."),
+            (&entity("kube-apiserver"), &entity("cluster"), "M!", "."),
+            (&web, &entity("world"), "O~", "exposure"),
+            (&host, &entity("cluster"), "O~", "."),
+        ],
+    );
+}
+
+#[test]
+fn a_setting_that_is_not_compared_proves_no_loss_and_no_gain() {
+    let plain = json!([{"fromEntities": ["host"]}]);
+    let strict = json!([{"fromEntities": ["host"], "authentication": {"mode": "required"}}]);
+    let mut table = Table::default();
+    for (old, new) in [(&plain, &strict), (&strict, &plain)] {
+        let shop = folder([policy("x", json!({"endpointSelector": {}, "ingress": old}))]);
+        let edited = shop.update(NAME, "/spec/ingress", new.clone());
+        table.says(&edited, "O~", "a rule that is not compared may block some traffic");
+        table.mentions(&edited, "O~", "may let more traffic in");
+    }
+    table.end();
+}
+
+fn policy(name: &str, spec: Value) -> Value {
+    let mut policy = custom("cilium.io/v2", "CiliumNetworkPolicy", spec);
+    policy["metadata"]["name"] = json!(name);
+    policy
+}
+
+#[test]
+fn policies_of_one_plan_are_compared_together() {
+    const OTHER: &str = "cilium.io/CiliumNetworkPolicy/shop/y";
+    let pods = |app: &str| json!({"matchLabels": {"app": app}});
+    let dns = json!([{"toPorts": [{"ports": [{"port": "53"}]}]}]);
+    let host = json!([{"fromEntities": ["host"]}]);
+    let apart = |app: &str| {
+        folder([
+            policy("x", json!({"endpointSelector": pods("web"), "ingress": host})),
+            policy("y", json!({"endpointSelector": pods(app), "egress": dns})),
+        ])
+    };
+    let mut table = Table::default();
+    let deleted = |app: &str, rules: &Value| {
+        apart(app).delete(OTHER).update(NAME, "/spec/egress", rules.clone())
+    };
+    table.row("merged", &deleted("web", &dns), "M!", ".");
+    table.row("for other pods", &deleted("db", &dns), "O~", "exposure");
+    let fewer = json!([{"toPorts": [{"ports": [{"port": "53", "protocol": "TCP"}]}]}]);
+    table.row("with a loss", &deleted("web", &fewer), "O~", "exposure");
+
+    let edited = apart("web").update(NAME, "/spec/egress", dns.clone()).delete(OTHER);
+    table.row("takes the rules", &edited, "M~", ".");
+    let edited = apart("db").update(NAME, "/spec/egress", dns.clone()).delete(OTHER);
+    table.row("limits its pods anew", &edited, "O~", "exposure");
+    table.end();
+}

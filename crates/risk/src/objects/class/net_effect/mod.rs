@@ -1,6 +1,7 @@
 //! What the changes of a plan do together. A right, a route or an open port that only moves to
 //! another object is neither lost nor new. Each index is built when a rule first needs it.
 
+pub(super) mod cilium;
 mod edited_ingresses;
 pub(super) mod generations;
 pub(super) mod grants;
@@ -15,6 +16,7 @@ use std::sync::OnceLock;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Edge, Facts};
 
+use self::cilium::CiliumPolicies;
 use self::grants::Grants;
 use self::network_policies::NetworkPolicies;
 use self::renamed_access::RenamedAccess;
@@ -40,6 +42,7 @@ pub(crate) struct NetEffect<'a> {
     grants: OnceLock<Grants>,
     routes: OnceLock<Routes>,
     network_policies: OnceLock<NetworkPolicies>,
+    cilium_policies: OnceLock<CiliumPolicies>,
     renamed_access: OnceLock<RenamedAccess>,
 }
 
@@ -55,6 +58,7 @@ impl<'a> NetEffect<'a> {
             grants: OnceLock::new(),
             routes: OnceLock::new(),
             network_policies: OnceLock::new(),
+            cilium_policies: OnceLock::new(),
             renamed_access: OnceLock::new(),
         }
     }
@@ -89,6 +93,10 @@ impl<'a> NetEffect<'a> {
 
     pub(super) fn network_policies(&self) -> &NetworkPolicies {
         self.network_policies.get_or_init(|| NetworkPolicies::new(self.cases))
+    }
+
+    fn cilium_policies(&self) -> &CiliumPolicies {
+        self.cilium_policies.get_or_init(|| CiliumPolicies::new(self.cases))
     }
 
     fn renamed_access(&self) -> &RenamedAccess {
@@ -163,7 +171,8 @@ pub(super) fn classify_if_balanced(context: &RuleContext<'_>, out: &mut Findings
     let is_balanced = is_renamed
         || grants::is_balanced(context, absent_on)
         || routes::is_balanced(context, absent_on)
-        || network_policies::is_balanced(context, absent_on);
+        || network_policies::is_balanced(context, absent_on)
+        || cilium::is_balanced(context, absent_on);
     if !is_balanced {
         return false;
     }

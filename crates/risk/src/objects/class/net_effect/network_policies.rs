@@ -17,7 +17,7 @@ use crate::rules::quote;
 use crate::rules::ranges::Admitted;
 
 /// Of more policies for the same pods, each is judged alone, which keeps the work linear.
-const MAX_POLICIES: usize = 64;
+pub(super) const MAX_POLICIES: usize = 64;
 
 /// The direction of traffic, as seen from the selected pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +34,14 @@ impl Direction {
         match self {
             Self::Ingress => "Ingress",
             Self::Egress => "Egress",
+        }
+    }
+
+    /// The field that lists its rules.
+    pub(super) fn field(self) -> &'static str {
+        match self {
+            Self::Ingress => "ingress",
+            Self::Egress => "egress",
         }
     }
 
@@ -188,19 +196,35 @@ fn is_among(peer: &Value, others: &[&Value]) -> bool {
         return true;
     }
     if let Some(block) = peer.get("ipBlock") {
-        let excluded = Admitted::new(strings(block, "/except"));
-        let own = text(block, "/cidr");
-        // Ranges either nest or are apart.
-        let takes_away = |hole: &str| {
-            !excluded.covers(hole)
-                && (Admitted::new([own]).covers(hole) || Admitted::new([hole]).covers(own))
-        };
-        let usable =
-            others.iter().filter(|other| !strings(other, "/ipBlock/except").any(takes_away));
-        return Admitted::new(usable.map(|other| text(other, "/ipBlock/cidr"))).covers(own);
+        let blocks = others.iter().filter_map(|other| other.get("ipBlock"));
+        let usable = blocks.filter(|wide| !excepts_part_of(wide, block));
+        return Admitted::new(usable.map(block_range)).covers(block_range(block));
     }
     !peer.is_null()
         && others.iter().any(|other| other.get("ipBlock").is_none() && pods_cover(other, peer))
+}
+
+/// The range of a block of addresses, which is an object with `cidr` and `except`, or only text.
+pub(super) fn block_range(block: &Value) -> &str {
+    block.as_str().unwrap_or_else(|| text(block, "/cidr"))
+}
+
+/// Whether one block of addresses includes another. A block without a range includes none.
+pub(super) fn block_covers(wide: &Value, narrow: &Value) -> bool {
+    let range = block_range(wide);
+    !range.is_empty()
+        && Admitted::new([range]).covers(block_range(narrow))
+        && !excepts_part_of(wide, narrow)
+}
+
+fn excepts_part_of(wide: &Value, narrow: &Value) -> bool {
+    let excluded = Admitted::new(strings(narrow, "/except"));
+    let own = block_range(narrow);
+    // Ranges either nest or are apart.
+    strings(wide, "/except").any(|hole| {
+        !excluded.covers(hole)
+            && (Admitted::new([own]).covers(hole) || Admitted::new([hole]).covers(own))
+    })
 }
 
 fn pods_cover(wide: &Value, narrow: &Value) -> bool {

@@ -300,7 +300,7 @@ fn describe_escalation(context: &RuleContext<'_>, is_for_everybody: bool) -> Opt
     if is_modest && is_as_installed {
         return None;
     }
-    // Source: OpenShift documentation, "Managing security context constraints".
+    // Source: `oc adm policy add-scc-to-user` binds the role of this name.
     if role.kind == "ClusterRole"
         && let Some(constraint) = role.name.strip_prefix("system:openshift:scc:")
     {

@@ -1,0 +1,192 @@
+//! The traffic that Cilium's policies allow, however their rules are arranged. Policies add up, so
+//! those that a plan changes in one namespace are compared together.
+
+mod permissions;
+
+use std::collections::BTreeMap;
+
+use countersign_core::document::ids::ResourceId;
+use serde_json::Value;
+
+use self::permissions::{Permission, Rule, Subjects};
+use super::network_policies::{Direction, MAX_POLICIES};
+use crate::objects::assessment::ChangeView;
+use crate::objects::class::rule_context::RuleContext;
+use crate::objects::facts::Side;
+use crate::objects::object_fields::{list, members};
+
+/// Of a policy that allows more combinations, only equal rules are compared, which bounds the work.
+const MAX_PERMISSIONS: usize = 2_000;
+/// A part with no other fields only allows traffic, and denies the rest.
+const PLAIN_FIELDS: [&str; 7] = [
+    "description",
+    "egress",
+    "enableDefaultDeny",
+    "endpointSelector",
+    "ingress",
+    "labels",
+    "nodeSelector",
+];
+
+pub(in crate::objects::class) fn is_policy(id: &ResourceId) -> bool {
+    id.group == "cilium.io" && id.kind.ends_with("NetworkPolicy")
+}
+
+/// The policies that a plan changes, by namespace.
+pub(in crate::objects::class) struct CiliumPolicies(BTreeMap<String, Vec<ResourceId>>);
+
+impl CiliumPolicies {
+    pub(super) fn new(cases: &[ChangeView<'_>]) -> Self {
+        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for case in cases.iter().filter(|case| is_policy(&case.id)) {
+            all.entry(case.id.namespace.to_string()).or_default().push(case.id.clone());
+        }
+        all.retain(|_, policies| policies.len() <= MAX_POLICIES);
+        Self(all)
+    }
+}
+
+/// The `spec` of a policy, or an item of its `specs`.
+#[derive(Clone, Copy)]
+struct Part<'p> {
+    subjects: Subjects<'p>,
+    body: &'p Value,
+}
+
+fn parts(policy: &Value) -> Vec<Part<'_>> {
+    let bodies = policy.get("spec").into_iter().chain(list(policy, "/specs"));
+    bodies.filter(|body| members(body, "").next().is_some()).map(Part::new).collect()
+}
+
+impl<'p> Part<'p> {
+    fn new(body: &'p Value) -> Self {
+        let subjects = match (body.get("endpointSelector"), body.get("nodeSelector")) {
+            (Some(pods @ Value::Object(_)), None) => Subjects::Pods(pods),
+            (None, Some(nodes @ Value::Object(_))) => Subjects::Nodes(nodes),
+            _ => Subjects::Missing,
+        };
+        Self { subjects, body }
+    }
+
+    fn rules(self, direction: Direction) -> impl Iterator<Item = Rule<'p>> {
+        let bodies = list(self.body, &format!("/{}", direction.field()));
+        bodies.iter().map(move |body| Rule { subjects: self.subjects, body, direction })
+    }
+
+    /// Whether it denies the traffic that no rule allows.
+    fn limits(self, direction: Direction) -> bool {
+        let field = direction.field();
+        match self.body.pointer(&format!("/enableDefaultDeny/{field}")) {
+            Some(Value::Bool(is_on)) => *is_on,
+            _ => [format!("/{field}"), format!("/{field}Deny")]
+                .iter()
+                .any(|rules| !list(self.body, rules).is_empty()),
+        }
+    }
+}
+
+/// One side of a changed policy, to be held against the other side of the plan.
+pub(in crate::objects::class) struct Comparison<'p> {
+    own: Vec<Part<'p>>,
+    /// The parts of all changed policies of its namespace, itself included, on the other side.
+    others: Vec<Part<'p>>,
+}
+
+/// What one side allows and the other does not.
+#[derive(Default)]
+pub(in crate::objects::class) struct Surplus {
+    /// Some traffic certainly is. The text names its port, if it has one.
+    pub(in crate::objects::class) certain: Option<String>,
+    /// Some may be, because a rule has settings that are not compared.
+    pub(in crate::objects::class) is_possible: bool,
+    /// Some of either sort is with any address.
+    pub(in crate::objects::class) includes_world: bool,
+}
+
+impl Surplus {
+    fn is_none(&self) -> bool {
+        self.certain.is_none() && !self.is_possible
+    }
+}
+
+impl<'p> Comparison<'p> {
+    pub(in crate::objects::class) fn new(context: &RuleContext<'p>, side: Side) -> Self {
+        let mut own = parts(context.case.on(side));
+        let mut others = parts(context.case.on(side.other()));
+        // The rule file reports an edited selector, so the only part is compared with itself.
+        if let ([own], [other]) = (own.as_mut_slice(), others.as_slice()) {
+            own.subjects = other.subjects;
+        }
+        let changed = context.plan().cilium_policies().0.get(context.case.id.namespace.as_str());
+        for id in changed.into_iter().flatten().filter(|id| **id != context.case.id) {
+            let neighbor = context.change_for(id).map(|change| change.on(side.other()));
+            others.extend(neighbor.into_iter().flat_map(parts));
+        }
+        Self { own, others }
+    }
+
+    /// Whether the other side also limits all pods whose traffic this side limits.
+    pub(in crate::objects::class) fn is_limited_on_both(&self, direction: Direction) -> bool {
+        let limiting = Vec::from_iter(self.others.iter().filter(|part| part.limits(direction)));
+        let mut own = self.own.iter().filter(|part| part.limits(direction));
+        own.all(|part| limiting.iter().any(|other| other.subjects.covers(part.subjects)))
+    }
+
+    pub(in crate::objects::class) fn surplus(&self, direction: Direction) -> Surplus {
+        let [own, others] = [&self.own, &self.others]
+            .map(|parts| Vec::from_iter(parts.iter().flat_map(|part| part.rules(direction))));
+        let (compared, uncompared): (Vec<_>, Vec<_>) =
+            others.iter().copied().partition(|rule| rule.is_compared());
+        let allowed = first_permissions(&compared);
+        let perhaps_allowed = first_permissions(&uncompared);
+
+        let mut surplus = Surplus::default();
+        let mut budget = MAX_PERMISSIONS;
+        for rule in own.iter().filter(|rule| !others.contains(rule)) {
+            let is_compared = rule.is_compared();
+            surplus.is_possible |= !is_compared;
+            for asked in rule.permissions() {
+                if budget == 0 {
+                    return Surplus { is_possible: true, includes_world: true, ..surplus };
+                }
+                budget -= 1;
+                if is_compared && is_among(&asked, &allowed) {
+                    continue;
+                }
+                surplus.includes_world |= asked.is_for_world();
+                if !is_compared || is_among(&asked, &perhaps_allowed) {
+                    surplus.is_possible = true;
+                } else if surplus.certain.is_none() {
+                    surplus.certain = Some(asked.describe_port());
+                }
+            }
+        }
+        // Such a rule of the other side takes away what the rules beside it allow.
+        let mut restrictions =
+            uncompared.iter().filter(|rule| rule.limits_others() || rule.combines_peers());
+        surplus.is_possible |= restrictions.any(|rule| !own.contains(rule));
+        surplus
+    }
+}
+
+fn first_permissions<'p>(rules: &[Rule<'p>]) -> Vec<Permission<'p>> {
+    rules.iter().flat_map(|rule| rule.permissions()).take(MAX_PERMISSIONS).collect()
+}
+
+fn is_among<'p>(asked: &Permission<'p>, allowed: &[Permission<'p>]) -> bool {
+    allowed.iter().any(|wide| wide.covers(asked))
+}
+
+/// Whether other policies of the plan limit and allow all that a new or deleted one does.
+pub(super) fn is_balanced(context: &RuleContext<'_>, absent_on: Side) -> bool {
+    if !is_policy(&context.case.id) {
+        return false;
+    }
+    let comparison = Comparison::new(context, absent_on.other());
+    let mut fields = comparison.own.iter().flat_map(|part| members(part.body, ""));
+    !comparison.others.is_empty()
+        && fields.all(|(field, _)| PLAIN_FIELDS.contains(&field))
+        && Direction::BOTH.into_iter().all(|direction| {
+            comparison.is_limited_on_both(direction) && comparison.surplus(direction).is_none()
+        })
+}
