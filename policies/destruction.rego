@@ -87,8 +87,25 @@ deny contains object.union({"id": "stateful_removed"}, denial) if {
 	lib.at_least(change, "disruptive")
 	not loses_data(change) # data_loss denies that under the same conditions
 	not loss_allowed(change)
+	not has_successor(change)
 	denial := lib.removal_denial(change, stateful_loss(change))
 }
+
+# The workload gets another name or kind: a new one in its namespace mounts the same claims.
+has_successor(change) if {
+	change.actions == ["delete"]
+	not change.before.spec.volumeClaimTemplates
+	count(mounted_claims(change.before)) > 0
+	[change.resource.namespace, mounted_claims(change.before)] in claims_of_new_workloads
+}
+
+claims_of_new_workloads contains [change.resource.namespace, mounted_claims(change.after)] if {
+	some change in input.effect.changes
+	change.actions == ["create"]
+	change.resource.kind in {"DaemonSet", "Deployment", "StatefulSet"}
+}
+
+mounted_claims(workload) := {volume.persistentVolumeClaim.claimName | some volume in workload.spec.template.spec.volumes}
 
 stateful_loss(change) := "uses persistent data, and this change takes a replacement" if {
 	"create" in change.actions
