@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use countersign_manifest::document::effect::{Change, Effect, Renderer};
 use countersign_manifest::document::json::{list, text, walk_with_pointers};
 use countersign_manifest::kustomization::{resolve, split};
+use countersign_manifest::{Limits, read};
 use countersign_project::config::DirectoryTarget;
 use countersign_project::environment_names::environment_of_folder;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
@@ -45,14 +46,16 @@ fn about_tag(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String
         return None;
     }
     let directory = target.path.prefix();
-    let mut manifests = files.paths().filter(|path| {
-        split(path).0 == target.path.as_str()
-            && files.text(path).is_some_and(|text| text.contains("refs/tags/"))
-    });
-    manifests.find_map(|path| {
-        let document = files.document(path);
-        let tag = text(&document, "/spec/sync/ref").strip_prefix("refs/tags/")?;
-        Some(format!("the tag {tag}, which {directory} follows, is moved to this change"))
+    let manifests = files.paths().filter(|path| path.starts_with(&directory));
+    let texts = manifests.filter_map(|path| files.text(path));
+    let mut objects = texts
+        .filter(|text| text.contains("FluxInstance") && text.contains("refs/tags/"))
+        .flat_map(|text| read::documents(&text, &Limits::default()).unwrap_or_default());
+    objects.find_map(|object| {
+        let synced = resolve("", text(&object.value, "/spec/sync/path"));
+        let tag = text(&object.value, "/spec/sync/ref").strip_prefix("refs/tags/")?;
+        (synced.as_deref() == Some(target.path.as_str()))
+            .then(|| format!("the tag {tag}, which {directory} follows, is moved to this change"))
     })
 }
 

@@ -400,10 +400,11 @@ fn turned_off(path: &str, files: &RepositoryFiles) -> Option<String> {
 /// Whether a changed file is code of a module or in the root, or code may name it or a directory above it.
 fn concerns_modules(changed: &[String], files: &RepositoryFiles) -> bool {
     let names = BTreeSet::from_iter(changed.iter().flat_map(|path| path.split('/')));
-    changed.iter().any(|path| is_code(path) || !path.contains('/')) || code_may_name(&names, files)
+    changed.iter().any(|path| is_hcl_code(path) || !path.contains('/'))
+        || code_may_name(&names, files)
 }
 
-fn is_code(path: &str) -> bool {
+fn is_hcl_code(path: &str) -> bool {
     is_module_file(path) || path.ends_with(".hcl")
 }
 
@@ -411,17 +412,22 @@ fn code_may_name(names: &BTreeSet<&str>, files: &RepositoryFiles) -> bool {
     let has_name = |code: String| {
         code.contains("fileset(") || code.split(['"', '/']).any(|word| names.contains(word))
     };
-    files.paths().filter(|path| is_code(path)).filter_map(|path| files.text(path)).any(has_name)
+    files.paths().filter(|path| is_hcl_code(path)).filter_map(|path| files.text(path)).any(has_name)
 }
 
 /// Finding the inputs of modules means parsing all their code, which a change of manifests and manuals
 /// should not wait for.
 fn drop_untouched_modules(config: &mut Config, changed: &[String], files: &RepositoryFiles) {
     // A module in the root has every file below it, which is no sign that it reads them.
-    retain_targets(config, |target| {
-        target.as_module().is_none_or(|module| !module.path.is_project())
-            || concerns_modules(changed, files)
-    });
+    let is_root_module =
+        |target: &Target| target.as_module().is_some_and(|module| module.path.is_project());
+    let has_root_module = config.all_targets().any(|(.., target)| is_root_module(target));
+    if has_root_module && !concerns_modules(changed, files) {
+        retain_targets(config, |target| !is_root_module(target));
+    }
+    if config.all_targets().all(|(.., target)| target.as_module().is_none()) {
+        return;
+    }
     let is_in_module = |path: &String| {
         let mut modules = config.all_targets().filter_map(|(.., target)| target.as_module());
         modules.any(|module| path.starts_with(&module.path.prefix()))

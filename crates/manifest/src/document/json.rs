@@ -121,6 +121,22 @@ pub fn walk_mut(value: &mut Value, mut edit: impl FnMut(&mut Value)) {
     }
 }
 
+/// A copy of a value without some of its fields. An item of a list becomes null, so that the others
+/// keep their positions.
+pub fn without(value: &Value, fields: &[Pointer]) -> Value {
+    let mut rest = value.clone();
+    for field in fields {
+        let parent =
+            field.as_str().rsplit_once('/').and_then(|(parent, _)| rest.pointer_mut(parent));
+        if let (Some(Value::Object(members)), Some(name)) = (parent, field.segments().last()) {
+            members.remove(&name);
+        } else if let Some(item) = rest.pointer_mut(field.as_str()) {
+            item.take();
+        }
+    }
+    rest
+}
+
 /// Every string in a value, at any depth.
 pub fn all_strings(value: &Value) -> impl Iterator<Item = &str> {
     walk(value).filter_map(Value::as_str)

@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{PlanWarning, PlanWarningCause};
+use countersign_manifest::document::json::without;
 use countersign_manifest::hook;
 use countersign_manifest::kustomization::first_document;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::application::{Application, Kind};
 use super::discover::Node;
@@ -115,7 +116,7 @@ fn ignored_by_argo_cd(
     let mut fields = Vec::from_iter(old_fields.intersection(&new_fields).cloned());
     fields.retain(|field| before.pointer(field.as_str()) != after.pointer(field.as_str()));
     let is_respected = owners.iter().all(|side| respects_ignored_fields(side));
-    let is_all = without(&fields, before) == without(&fields, after.clone());
+    let is_all = without(&before, &fields) == without(&after, &fields);
     let warnings = match (is_all, is_respected) {
         _ if fields.is_empty() => return None,
         (false, false) => return None,
@@ -167,16 +168,6 @@ fn plain_jq_path(expression: &str) -> Option<Pointer> {
         let is_plain = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_alphabetic());
         is_plain.then(|| outer.join(name))
     })
-}
-
-fn without(fields: &[Pointer], mut object: Value) -> Value {
-    for field in fields {
-        let removal = json!([{"op": "remove", "path": field}]);
-        if let Ok(patch) = serde_json::from_value::<json_patch::Patch>(removal) {
-            let _the_field_may_be_absent = json_patch::patch(&mut object, &patch);
-        }
-    }
-    object
 }
 
 fn selects(rule: &Value, object: &Value) -> bool {

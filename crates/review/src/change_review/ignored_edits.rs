@@ -6,9 +6,9 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{
     Change, Class, Effect, PlanWarning, PlanWarningCause, subject_of,
 };
+use countersign_manifest::document::json::without;
 use countersign_manifest::document::operation::ResourceRef;
-use countersign_risk::objects::assessment::{Assessment, ROLLOUT_RULE};
-use serde_json::Value;
+use countersign_risk::objects::assessment::{Assessment, ROLLOUT_RULE, Reason};
 
 use super::object::{Mark, ObjectChange, Part, Restart};
 use crate::span::Span;
@@ -33,56 +33,90 @@ impl<'e> IgnoredEdits<'e> {
         let ResourceRef { kind, namespace, name, .. } = &object.change.resource;
         let warnings = self.0.get(subject_of(kind, namespace, name).as_str());
         let Some(warnings) = warnings.filter(|_| object.has_effect()) else { return };
-        let fields = warnings.iter().filter_map(|one| one.ignored_field()?.parse().ok());
-        let fields: Vec<Pointer> = fields.collect();
-        let is_ignored =
-            |path: &Pointer| fields.is_empty() || fields.iter().any(|field| path.is_within(field));
-
+        let ignored = Ignored::of(warnings);
         let reasons = assessment.map_or(&[][..], |assessment| &assessment.reasons);
-        let immutable = &object.change.replace_paths;
-        let is_replacement_ignored = !immutable.is_empty() && immutable.iter().all(is_ignored);
-        let description = &mut object.description;
-        let is_plain = description.risk.flags.is_empty();
-        if fields.is_empty() {
+
+        drop_effects(object, &ignored, reasons);
+        let notes = warnings
+            .iter()
+            .map(|warning| Part::Note(vec![Span::explanation(&warning.message), Span::text(".")]));
+        object.description.parts.splice(0..0, notes);
+        // An object that moves can be deleted, whatever its fields are.
+        if object.story.is_none() {
+            state_condition(object, &ignored, reasons);
+        }
+    }
+}
+
+/// What the controller leaves as it is.
+enum Ignored {
+    WholeEdit,
+    Fields(Vec<Pointer>),
+}
+
+impl Ignored {
+    fn of(warnings: &[&PlanWarning]) -> Self {
+        let fields = warnings.iter().filter_map(|warning| warning.ignored_field()?.parse().ok());
+        let fields: Vec<Pointer> = fields.collect();
+        if fields.is_empty() { Self::WholeEdit } else { Self::Fields(fields) }
+    }
+
+    fn includes(&self, path: &Pointer) -> bool {
+        match self {
+            Self::WholeEdit => true,
+            Self::Fields(fields) => fields.iter().any(|field| path.is_within(field)),
+        }
+    }
+
+    /// Whether the object would be replaced, but only for edits that are ignored.
+    fn averts_replacement(&self, change: &Change) -> bool {
+        let immutable = &change.replace_paths;
+        !immutable.is_empty() && immutable.iter().all(|path| self.includes(path))
+    }
+}
+
+/// Takes back the restarts and other effects that only the ignored edits would have.
+fn drop_effects(object: &mut ObjectChange, ignored: &Ignored, reasons: &[Reason]) {
+    let description = &mut object.description;
+    let has_flags = !description.risk.flags.is_empty();
+    match ignored {
+        Ignored::WholeEdit => {
             description.restart = Restart::None;
-            description.effects.retain(|_| description.risk.is_dangerous() || !is_plain);
-        } else if is_replacement_ignored {
-            // The rules have judged a replacement, and not the update that takes place.
-            description.effects.retain(|_| !is_plain);
+            if !has_flags && !description.risk.is_dangerous() {
+                description.effects.clear();
+            }
+        }
+        // The rules have judged a replacement, and not the update that takes place.
+        Ignored::Fields(_) if ignored.averts_replacement(&object.change) => {
+            if !has_flags {
+                description.effects.clear();
+            }
             description.effects.push(vec![Span::text("no rule examined its other edits")]);
-        } else if keeps_template(&object.change, &fields) {
+        }
+        Ignored::Fields(fields) if keeps_template(&object.change, fields) => {
             description.restart = Restart::None;
             for reason in reasons.iter().filter(|reason| reason.rule == ROLLOUT_RULE) {
                 description.effects.retain(|effect| *effect != [Span::explanation(&reason.says)]);
             }
         }
-        if is_replacement_ignored && object.story.is_none() {
-            (description.verb, description.mark) = (Verb::Update, Mark::Update);
-        }
-        let notes =
-            warnings.iter().map(|one| vec![Span::explanation(&one.message), Span::text(".")]);
-        description.parts.splice(0..0, notes.map(Part::Note));
-        let mut alarms = reasons.iter().filter(|reason| reason.class >= Class::Outage);
-        // An object that moves can be deleted, whatever its fields are.
-        if object.story.is_some() {
-            return;
-        }
-        if is_replacement_ignored {
-            object.make_conditional("it is replaced only if the ignored edit is forced");
-        } else if alarms.all(|reason| is_ignored(&reason.path)) {
-            object.make_conditional("only once the edit is applied");
-        }
+        Ignored::Fields(_) => {}
+    }
+}
+
+/// Says under which condition the alarm of the object comes true.
+fn state_condition(object: &mut ObjectChange, ignored: &Ignored, reasons: &[Reason]) {
+    let mut alarms = reasons.iter().filter(|reason| reason.class >= Class::Outage);
+    if ignored.averts_replacement(&object.change) {
+        object.description.verb = Verb::Update;
+        object.description.mark = Mark::Update;
+        object.make_conditional("it is replaced only if the ignored edit is forced");
+    } else if alarms.all(|reason| ignored.includes(&reason.path)) {
+        object.make_conditional("only once the edit is applied");
     }
 }
 
 /// Whether the pods of a workload differ in no other than these fields.
 fn keeps_template(change: &Change, ignored: &[Pointer]) -> bool {
-    let [before, after] = [&change.before, &change.after].map(|side| {
-        let mut rest = Value::clone(side);
-        for field in ignored {
-            rest.pointer_mut(field.as_str()).map(Value::take);
-        }
-        rest
-    });
+    let [before, after] = [&change.before, &change.after].map(|side| without(side, ignored));
     before.pointer("/spec/template") == after.pointer("/spec/template")
 }

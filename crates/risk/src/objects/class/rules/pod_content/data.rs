@@ -47,12 +47,17 @@ fn locate<'a>(mounts: &[Mount<'a>], path: &str) -> Option<(&'a str, String)> {
     Some((mount.claim, format!("{}{rest}", mount.folder).trim_matches('/').to_owned()))
 }
 
+/// The innermost mount of a container that has a path.
+fn mount_of<'c>(container: &'c Value, path: &str) -> Option<&'c Value> {
+    let mounts = list(container, "/volumeMounts").iter();
+    mounts
+        .filter(|mount| is_within(path, text(mount, "/mountPath").trim_end_matches('/')))
+        .max_by_key(|mount| text(mount, "/mountPath").len())
+}
+
 /// Whether a path is in a mount that outlives the pod, such as one of the host or of NFS.
 fn is_on_lasting_volume(pod: &Value, container: &Value, path: &str) -> bool {
-    let mounts = list(container, "/volumeMounts").iter();
-    let mount = mounts
-        .filter(|mount| is_within(path, text(mount, "/mountPath").trim_end_matches('/')))
-        .max_by_key(|mount| text(mount, "/mountPath").len());
+    let mount = mount_of(container, path);
     list(pod, "/spec/volumes").iter().any(|volume| {
         mount.is_some_and(|mount| mount.get("name") == volume.get("name"))
             && volume.get("emptyDir").or(volume.get("ephemeral")).is_none()
@@ -150,7 +155,6 @@ fn check_mounts(
 
 /// Whether nothing can be written at a path.
 fn is_on_read_only_root(container: &Value, path: &str) -> bool {
-    let mut mounts = list(container, "/volumeMounts").iter();
     container.pointer("/securityContext/readOnlyRootFilesystem") == Some(&Value::Bool(true))
-        && !mounts.any(|mount| is_within(path, text(mount, "/mountPath").trim_end_matches('/')))
+        && mount_of(container, path).is_none()
 }
