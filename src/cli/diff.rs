@@ -1,5 +1,6 @@
 //! `countersign diff`
 
+mod followed_branches;
 mod history;
 mod installers;
 mod removed_targets;

@@ -25,7 +25,7 @@ use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
 use serde_json::json;
 
-use super::{installers, removed_targets};
+use super::{followed_branches, installers, removed_targets};
 
 /// The targets of one side of a change.
 pub(super) struct Side {
@@ -310,11 +310,15 @@ impl Side {
         session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
         session.progress("looking for what is deployed");
-        let files = RepositoryFiles::of_tree(checkout.tree().repository(), tree, "")?;
+        let repository = checkout.tree().repository();
+        let files = RepositoryFiles::of_tree(repository, tree, "")?;
         // With `--render`, only the root modules are of interest.
         let mut survey = || match rules.has_typed_command() {
             true => Ok(Default::default()),
-            false => survey_tree(checkout.tree(), tree, session),
+            false => {
+                let branches = followed_branches::containing(tree, &files, repository);
+                survey_tree(checkout.tree(), tree, &branches, session)
+            }
         };
         let discovery = Discovery::of_repository(&files, changed, &mut survey)?;
         let default =

@@ -93,14 +93,17 @@ pub fn undeclared_entry_points(
 }
 
 /// Like [`survey`], in the files of a commit or tree, and only as deep as needed to find the entry
-/// points. Applications that name the checked-out branch mean these files too.
+/// points. Applications that name the checked-out branch, or one of `branches`, mean these files too.
 pub fn survey_tree(
     tree: &WorkTree,
     files: &ObjectId,
+    branches: &[String],
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
     let mut settings = Gitops::default();
-    add_branch(&mut settings, tree.branch().ok().flatten());
+    for branch in branches.iter().cloned().chain(tree.branch().ok().flatten()) {
+        add_branch(&mut settings, Some(branch));
+    }
     survey_checkout(settings, tree, files, Depth::Outline, session)
 }
 

@@ -1,0 +1,51 @@
+//! Finds the branches that applications follow, and that the reviewed commit has reached.
+
+use std::collections::BTreeSet;
+
+use countersign_manifest::object::is_manifest_name;
+use countersign_project::config::Gitops;
+use countersign_project::git::{ObjectId, Repository};
+use countersign_render::discovery::repository::RepositoryFiles;
+
+/// The fields by which Argo CD and Flux name a branch.
+const BRANCH_FIELDS: [&str; 4] = ["branch", "ref", "revision", "targetRevision"];
+
+/// Those of `origin` that have `commit`, beside the usual default branches. Uncommitted files are on none.
+pub(super) fn containing(
+    commit: &ObjectId,
+    files: &RepositoryFiles,
+    repository: &Repository,
+) -> Vec<String> {
+    let mut branches = repository.fetched_branches().unwrap_or_default();
+    let usual = Gitops::default().branches;
+    branches.retain(|branch| branch != "HEAD" && !usual.contains(branch));
+    if branches.is_empty() || !repository.contains(commit).unwrap_or(false) {
+        return Vec::new();
+    }
+    // Each branch takes a walk through history, and most belong to pull requests.
+    let named = named_revisions(files);
+    branches.retain(|branch| named.contains(branch) && has_commit(branch, commit, repository));
+    branches
+}
+
+fn has_commit(branch: &str, commit: &ObjectId, repository: &Repository) -> bool {
+    let tip = repository.tracking_ref(branch).and_then(|name| repository.resolve_revision(&name));
+    matches!(tip, Ok(Some(tip)) if repository.is_ancestor(commit, &tip).unwrap_or(false))
+}
+
+/// The files are not parsed, so that the values of charts and templates count too.
+fn named_revisions(files: &RepositoryFiles) -> BTreeSet<String> {
+    let manifests = Vec::from_iter(files.paths().filter(|path| is_manifest_name(path)));
+    files.read_ahead(manifests.iter().copied());
+    let mut revisions = BTreeSet::new();
+    for text in manifests.into_iter().filter_map(|path| files.text(path)) {
+        revisions.extend(text.lines().filter_map(revision_in).map(str::to_owned));
+    }
+    revisions
+}
+
+fn revision_in(line: &str) -> Option<&str> {
+    let (field, rest) = line.trim_start_matches([' ', '-']).split_once(": ")?;
+    let value = rest.split_whitespace().next().filter(|_| BRANCH_FIELDS.contains(&field))?;
+    Some(value.trim_matches(['"', '\'']).trim_start_matches("refs/heads/"))
+}
