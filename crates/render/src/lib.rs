@@ -16,6 +16,7 @@ mod diff;
 mod folder;
 mod given;
 mod hidden_secrets;
+mod last_build;
 mod missing_settings;
 mod objects;
 mod release;

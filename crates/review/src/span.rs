@@ -1,6 +1,7 @@
 //! Lines are made of spans that record where their text came from, so none can bypass sanitizing.
 
 use countersign_core::document::ids::{IdParts, ResourceId};
+use countersign_manifest::builtin_kinds::is_lower_case_kind;
 use countersign_manifest::object;
 use countersign_plan::built::UNNAMED_OWN_CLUSTER;
 
@@ -80,9 +81,29 @@ pub(super) fn fact(label: &'static str, value: impl Into<String>) -> Line {
     vec![Span::Label(label), Span::text(value)]
 }
 
+/// Everybody knows the kinds of these API groups, and those of Flux, without their group.
+const WELL_KNOWN_GROUPS: [&str; 5] = [
+    "argoproj.io",
+    "cert-manager.io",
+    "external-secrets.io",
+    "gateway.networking.k8s.io",
+    "monitoring.coreos.com",
+];
+
+/// The id without a well-known group. A built-in kind in such a group is a mistake, so that keeps it.
+pub(crate) fn short_id(id: &ResourceId) -> ResourceId {
+    let is_known =
+        WELL_KNOWN_GROUPS.contains(&id.group.as_str()) || id.group.ends_with(".toolkit.fluxcd.io");
+    if is_known && !is_lower_case_kind(&id.kind) {
+        return IdParts { group: String::new(), ..IdParts::clone(id) }.into();
+    }
+    id.clone()
+}
+
 /// `Kind namespace/name`, with each part sanitized.
 fn object_name(id: &ResourceId, detail: Detail) -> String {
-    let IdParts { group, kind, namespace, name } = &**id;
+    let id = short_id(id);
+    let IdParts { group, kind, namespace, name } = &*id;
     let part = |text: &str| match text {
         "" => String::new(),
         text => Untrusted::name(text).sanitized(detail),

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use countersign_manifest::document::effect::{Change, Effect, Renderer};
 use countersign_manifest::document::json::{list, text, walk_with_pointers};
 use countersign_manifest::kustomization::{resolve, split};
+use countersign_manifest::object::is_manifest_name;
 use countersign_manifest::{Limits, read};
 use countersign_project::config::DirectoryTarget;
 use countersign_project::environment_names::environment_of_folder;
@@ -46,8 +47,9 @@ fn about_tag(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String
         return None;
     }
     let directory = target.path.prefix();
-    let manifests = files.paths().filter(|path| path.starts_with(&directory));
-    let texts = manifests.filter_map(|path| files.text(path));
+    let is_own_manifest = |path: &&str| path.starts_with(&directory) && is_manifest_name(path);
+    files.read_ahead(files.paths().filter(is_own_manifest));
+    let texts = files.paths().filter(is_own_manifest).filter_map(|path| files.text(path));
     let mut objects = texts
         .filter(|text| text.contains("FluxInstance") && text.contains("refs/tags/"))
         .flat_map(|text| read::documents(&text, &Limits::default()).unwrap_or_default());
@@ -73,7 +75,7 @@ fn about_release(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<St
     })
 }
 
-/// Says so if a new value may have the namespace that a chart gets when nothing says where it is installed.
+/// Says so if a new value or an error may have the namespace that a chart gets when nothing says where it is installed.
 fn about_namespace(
     target: &DirectoryTarget,
     effect: &Effect,
@@ -86,9 +88,15 @@ fn about_namespace(
     let mut templates =
         files.paths().filter(|path| path.starts_with(&format!("{directory}templates/")));
     let is_shown = effect.changes.iter().any(gains_default_namespace)
-        && templates
-            .any(|path| files.text(path).is_some_and(|text| text.contains(".Release.Namespace")));
-    is_shown.then(|| format!("the chart {directory} is installed in the namespace `default`"))
+        || effect.target.unbuilt_reason().contains(" default/");
+    let mut may_use_namespace = || {
+        !list(&files.document(&format!("{directory}Chart.yaml")), "/dependencies").is_empty()
+            || templates.any(|path| {
+                files.text(path).is_some_and(|text| text.contains(".Release.Namespace"))
+            })
+    };
+    (is_shown && may_use_namespace())
+        .then(|| format!("the chart {directory} is installed in the namespace `default`"))
 }
 
 /// The object's own namespace does not count, because its row leaves that out.

@@ -487,3 +487,49 @@ fn the_first_line_counts_deleted_claims_of_all_sizes() {
     let text = review(&team, "rm app/claim.yaml");
     assert!(text.lines().next().unwrap().contains("(1Gi) and 1 more"), "{text}");
 }
+
+#[test]
+fn a_repair_raises_no_alarm_for_what_the_last_build_had() {
+    let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: all}
+rules: [{apiGroups: [''], resources: [secrets], verbs: [list]}]\n";
+    let files = [
+        ("app/kustomization.yaml", "resources: [role.yaml]\n"),
+        ("app/role.yaml", role),
+        ("cluster/app.yaml", FLUX),
+    ];
+    let break_build = "sed -i s/role/rule/ app/kustomization.yaml; git commit -qam break";
+    let repair = "sed -i s/rule/role/ app/kustomization.yaml";
+    for files in [&files[..2], &files[..]] {
+        for (meanwhile, is_new) in [("true", false), ("sed -i s/list/watch/ app/role.yaml", true)] {
+            let edit =
+                format!("{break_build}; {meanwhile}; git commit -qam wait --allow-empty; {repair}");
+            let text = review(&without_project(files), &edit);
+            assert!(text.contains("+resources: [role.yaml]"), "{text}");
+            assert_eq!(text.contains("DENIED by policy escalation"), is_new, "{text}");
+        }
+    }
+}
+
+#[test]
+fn an_application_gets_the_commits_of_the_branch_that_it_follows() {
+    let root = application("path: app,\n  targetRevision: live\n  ");
+    for (tip, is_reached) in [("HEAD", true), ("HEAD^", false)] {
+        let team = without_project(&[("root/app.yaml", &root), ("app/web.yaml", WEB)]);
+        let text = team.ok(&with_programs(&format!(
+            "sed -i s/web:1/web:2/ app/web.yaml; git commit -qam new
+            git update-ref refs/remotes/origin/live {tip}; cs -q diff HEAD"
+        )));
+        let is_rendered = text.contains("~ Deployment") && !text.contains("Not ");
+        assert_eq!(is_rendered, is_reached, "{text}");
+    }
+}
+
+#[test]
+fn the_headline_names_the_chart_that_was_not_downloaded() {
+    let chart = "apiVersion: v2\nname: wrapper\nversion: 0.0.0\ndependencies:
+  - name: first\n    version: 2.0.0\n    repository: https://charts.example
+  - name: second\n    repository: https://charts.example\n    version: 1.0.0\n";
+    let team = without_project(&[("app/Chart.yaml", chart)]);
+    let text = review(&team, "sed -i s/1.0.0/1.1.0/ app/Chart.yaml");
+    assert!(text.starts_with("Changes chart second 1.0.0 -> 1.1.0."), "{text}");
+}

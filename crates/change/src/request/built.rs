@@ -123,11 +123,16 @@ impl ChangeSet {
             Err(error) if error.is_busy() && self.leaves_alone(&name, tree, builds, config) => None,
             compared => compared.map_err(|error| error.of_target(&name.1))?,
         };
-        let Some((diff, settings)) = diff.zip(target.render_settings()) else {
+        let Some((mut diff, settings)) = diff.zip(target.render_settings()) else {
             self.built.insert(name, BuiltChange::default());
             return Ok(());
         };
-        let diff = if self.binds_guesses { diff } else { diff.without_guesses() };
+        if !self.binds_guesses {
+            diff = diff.without_guesses();
+            let recalled =
+                builds.recall_last_build(config, &name.0, &name.1, &self.before, &mut diff);
+            recalled.map_err(|error| error.of_target(&name.1))?;
+        }
         let folder = settings.folder.prefix();
         let mut read: Vec<Difference> = self.source_differences(tree, config).cloned().collect();
         read.retain(|difference| diff.reads(&difference.path));

@@ -85,6 +85,14 @@ impl<'r> BuildGap<'r> {
         !self.missing_downloads().is_empty()
     }
 
+    /// Whether the files are at fault, so that no controller can build it either.
+    pub fn is_mistake(&self) -> bool {
+        matches!(
+            self.cause,
+            Some(GapCause::MissingFile | GapCause::InvalidYaml | GapCause::RendererFailed)
+        )
+    }
+
     /// Whether it is the gap of an overlay or chart that builds after the change.
     pub fn is_only_before(&self) -> bool {
         self.reason.starts_with(ONLY_BEFORE)

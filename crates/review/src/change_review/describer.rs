@@ -17,6 +17,7 @@ use super::{ChangeContext, bulk, edits, hooks, new_object, variables};
 use crate::change::ChangeItem;
 use crate::field_change::{FieldView, changed_fields};
 use crate::masking::PageMasker;
+use crate::span::short_id;
 use crate::span::{Line, MAX_NAMES, Span, comma_list};
 use crate::verb::Verb;
 use crate::{Detail, DraftOf, Page, built, change_notes, source_diffs};
@@ -159,7 +160,7 @@ impl<'d> Describer<'d> {
             is_conditional: false,
             is_dropped_hook,
             has_varying_values,
-            id: object::short_id(&item.id),
+            id: short_id(&item.id),
             numbers: vec![item.number],
             renamed_to: None,
             description,

@@ -13,20 +13,35 @@ pub(super) fn show_both_ends(hunks: &[&[DiffLine]], are_explained: &mut [bool]) 
     for (side, other_side) in [(Side::Before, Side::After), (Side::After, Side::Before)] {
         let other_ends: HashSet<&str> =
             hunks.iter().flat_map(|hunk| code_on(other_side, hunk)).collect();
+        // A block may also come back as an alias, such as `envFrom: *secrets`.
+        let other_lines = hunks.iter().flat_map(|hunk| texts_on(other_side, hunk));
+        let aliased: HashSet<&str> = other_lines.filter_map(key_of_alias).collect();
         let mut moved = HashSet::new();
         for (hunk, is_explained) in hunks.iter().zip(&*are_explained) {
-            let is_one_end = code_on(other_side, hunk).next().is_none()
-                && code_on(side, hunk).all(|line| other_ends.contains(line));
-            if is_one_end && !is_explained {
+            if *is_explained || code_on(other_side, hunk).next().is_some() {
+                continue;
+            }
+            if code_on(side, hunk).all(|line| other_ends.contains(line)) {
                 moved.extend(code_on(side, hunk));
+            } else if let Some(key) = code_on(side, hunk).next().filter(|key| aliased.contains(key))
+            {
+                moved.insert(key);
             }
         }
         for (hunk, is_explained) in hunks.iter().zip(&mut *are_explained) {
-            if code_on(other_side, hunk).any(|line| moved.contains(line)) {
+            let mut lines = code_on(other_side, hunk);
+            if lines.any(|line| {
+                moved.contains(line) || moved.contains(key_of_alias(line).unwrap_or(line))
+            }) {
                 *is_explained = false;
             }
         }
     }
+}
+
+/// The line up to its colon, if its value is an alias.
+fn key_of_alias(line: &str) -> Option<&str> {
+    line.get(..=line.find(": *")?)
 }
 
 fn code_on(side: Side, hunk: &[DiffLine]) -> impl Iterator<Item = &str> {
@@ -50,6 +65,17 @@ pub(super) fn show_lost_places(hunks: &[&[DiffLine]], are_explained: &mut [bool]
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_block_that_comes_back_as_an_alias_shows_both_ends() {
+        let line = |side, text: &str| DiffLine::Text(side, 0, text.to_owned());
+        let removed = [line(Side::Before, "  envFrom:"), line(Side::Before, "  - secretRef: a")];
+        for (added, stays_explained) in [("  envFrom: *all", false), ("  env: *all", true)] {
+            let mut are_explained = [false, true];
+            show_both_ends(&[&removed, &[line(Side::After, added)]], &mut are_explained);
+            assert_eq!(are_explained, [false, stays_explained]);
+        }
+    }
 
     #[test]
     fn a_hunk_that_removes_the_place_of_a_shown_one_is_shown_too() {

@@ -3,14 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use countersign_core::document::ids::{IdParts, ResourceId};
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag};
 use countersign_plan::built::{BUILT_RULE, marks};
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
 use super::noise::{Omission, Omitted};
-use crate::built::{self, Story};
+use crate::built::Story;
 use crate::change::ChangeItem;
 use crate::field_change::FieldView;
 use crate::span::{Line, Span};
@@ -323,13 +323,4 @@ fn is_about_object(reason: &Reason) -> bool {
     // The rows of its objects say that better.
     let is_of_build = reason.rule == BUILT_RULE || marks::is_mark(&reason.path);
     change_notes::is_effect(reason) && !is_general && !is_of_build
-}
-
-/// Everybody knows the kinds of Flux and Argo CD without their groups.
-pub(crate) fn short_id(id: &ResourceId) -> ResourceId {
-    let is_of_controller = id.group == "argoproj.io" || id.group.ends_with(".toolkit.fluxcd.io");
-    if is_of_controller && built::is_application(id) {
-        return IdParts { group: String::new(), ..IdParts::clone(id) }.into();
-    }
-    id.clone()
 }

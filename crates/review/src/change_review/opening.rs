@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::{ApplyError, Certainty, Class};
 use countersign_manifest::document::json::text;
+use countersign_manifest::kustomization::split;
+use countersign_manifest::object::is_kustomization_name;
 use countersign_plan::diff::Side;
 
 use super::comments::without_comment;
@@ -187,22 +189,37 @@ pub(super) fn replaced_value(edits: &[Edit]) -> Option<Line> {
     Some([what, short_step(old, new)?].concat())
 }
 
-/// The image or chart that the line right above a replaced `tag` or `version` names.
+/// The image or chart that a field above a replaced `tag` or `version` names.
 fn owner_of_version<'e>(key: &str, edit: &'e Edit) -> Option<(&'static str, &'e str)> {
-    let (noun, key_above) = match key {
+    let file_name = split(&edit.path).1;
+    let lists_charts = file_name == "Chart.yaml" || is_kustomization_name(file_name);
+    let (noun, naming_key) = match key {
         "tag" => ("image ", "repository: "),
+        "newTag" => ("image ", "name: "),
+        "version" if lists_charts => ("chart ", "name: "),
         "version" | "targetRevision" => ("chart ", "chart: "),
         _ => return None,
     };
-    edit.diff.lines.windows(2).find_map(|pair| {
-        let [DiffLine::Text(Side::Both, _, above), DiffLine::Text(Side::Before, _, old)] = pair
-        else {
-            return None;
-        };
-        let (indentation, _) = old.split_once(&format!("{key}:"))?;
-        let value = without_comment(above.strip_prefix(indentation)?.strip_prefix(key_above)?);
-        Some((noun, short_label(value.trim().trim_matches(['"', '\'']).rsplit('/').next()?)?))
-    })
+    let value = fields_above_edit(key, edit)?.find_map(|field| field.strip_prefix(naming_key))?;
+    let name = without_comment(value).trim().trim_matches(['"', '\'']).rsplit('/').next()?;
+    Some((noun, short_label(name)?))
+}
+
+/// The unchanged fields of the mapping that has the replaced `key`, from there upwards.
+fn fields_above_edit<'e>(key: &str, edit: &'e Edit) -> Option<impl Iterator<Item = &'e str>> {
+    let lines = &edit.diff.lines;
+    let (position, indentation) = lines.iter().enumerate().find_map(|(position, line)| {
+        let DiffLine::Text(Side::Before, _, old) = line else { return None };
+        Some((position, old.split_once(&format!("{key}:"))?.0))
+    })?;
+    // Above the first field of a list item is another item.
+    let mut is_in_item = !indentation.contains('-');
+    Some(lines.get(..position)?.iter().rev().map_while(move |line| {
+        let DiffLine::Text(Side::Both, _, text) = line else { return None };
+        let (start, field) = text.split_at_checked(indentation.len()).filter(|_| is_in_item)?;
+        is_in_item = start == indentation;
+        start.trim_matches([' ', '-']).is_empty().then_some(field)
+    }))
 }
 
 /// `changes size 1 -> 2`, if one value passes through different fields, and nothing else changes.

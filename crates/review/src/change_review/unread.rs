@@ -14,11 +14,12 @@ use countersign_risk::rules::pattern::items;
 use serde_json::Value;
 
 use super::noise::Omission;
-use super::object::{ObjectChange, Part, Risk, short_id};
+use super::object::{ObjectChange, Part, Risk};
 use super::plan_changes::PlanChanges;
 use super::{ChangeContext, group_by};
 use crate::built::{Story, parse_subject};
 use crate::change::ChangeItem;
+use crate::span::short_id;
 use crate::span::{Line, Span, comma_list};
 use crate::verb::Verb;
 use crate::{Detail, DraftOf, Page, labels, unbuilt};
@@ -155,16 +156,9 @@ pub(super) fn lacks_old_side(effect: &Effect) -> bool {
     closed_gaps(effect).next().is_some()
 }
 
-fn was_mistake(gap: &BuildGap<'_>) -> bool {
-    matches!(
-        gap.cause,
-        Some(GapCause::MissingFile | GapCause::InvalidYaml | GapCause::RendererFailed)
-    )
-}
-
 /// The mistakes that kept applications from being built, and that the change mends.
 pub(super) fn mended_gaps(effect: &Effect) -> impl Iterator<Item = BuildGap<'_>> {
-    closed_gaps(effect).filter(|gap| was_mistake(gap) && !gap.awaits_download())
+    closed_gaps(effect).filter(|gap| gap.is_mistake() && !gap.awaits_download())
 }
 
 /// Whether all gaps are variables of Flux without a value. The objects are rendered with empty ones.
@@ -191,29 +185,29 @@ pub fn is_only_unset_variables(record: &Change) -> bool {
 pub(super) fn repairs_build(effect: &Effect) -> bool {
     let mut records = effect.gap_records();
     mended_gaps(effect).next().is_some()
-        && !records.any(|record| was_mistake(&BuildGap::of_side(&record.after)))
+        && !records.any(|record| BuildGap::of_side(&record.after).is_mistake())
 }
 
 /// The same for the files of the entry point itself.
 pub(super) fn repairs_entry_point(effect: &Effect) -> bool {
-    closed_gaps(effect).any(|gap| was_mistake(&gap) && gap.application == "the entry point")
+    closed_gaps(effect).any(|gap| gap.is_mistake() && gap.application == "the entry point")
 }
 
 /// Whether each application with broken files had such files before the change too.
 pub(super) fn was_broken_before(effect: &Effect) -> bool {
     let records = effect.gap_records();
     let mut broken =
-        records.filter(|record| was_mistake(&BuildGap::of_side(&record.after))).peekable();
+        records.filter(|record| BuildGap::of_side(&record.after).is_mistake()).peekable();
     let failed_before = |application: &str| {
         let mut old = effect.gap_records().map(|record| BuildGap::of_side(&record.before));
-        old.any(|gap| gap.application == application && was_mistake(&gap))
+        old.any(|gap| gap.application == application && gap.is_mistake())
     };
     let mut subjects = effect.build_errors().map(|error| error.subject.as_str());
     broken.peek().is_some()
         && subjects.all(|subject| parse_subject(subject).is_none() || failed_before(subject))
         && broken
             .map(|record| BuildGap::of_side(&record.before))
-            .all(|old| was_mistake(&old) && !old.awaits_download())
+            .all(|old| old.is_mistake() && !old.awaits_download())
 }
 
 /// Whether only applications that the change adds fail. After a rename, their errors may be old ones.
@@ -279,7 +273,8 @@ pub(super) fn uncompared_note(
 ) -> Option<Line> {
     let text = if uncompared > 0 {
         let objects = labels::count(uncompared as u64, "object");
-        let old_mistake = closed_gaps(effect).filter(was_mistake).find_map(|gap| gap.cause);
+        let old_mistake =
+            closed_gaps(effect).filter(BuildGap::is_mistake).find_map(|gap| gap.cause);
         let remedy = match old_mistake {
             _ if repairs_build(effect) => {
                 " To compare them, give `diff` a range that starts before the build broke."
