@@ -1,18 +1,19 @@
 //! Finds the objects that a cluster still has from the last commit that built. Without them, a change
 //! that repairs a build seems to create all its objects.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::BuildGap;
+use countersign_manifest::document::json::text;
 use countersign_manifest::kustomization::first_document;
-use countersign_plan::built::marks::{self, Cause};
+use countersign_plan::built::marks::Cause;
 use countersign_project::config::Config;
 use countersign_project::git::ObjectId;
 use serde_json::Value;
 
 use crate::diff::BuildDiff;
-use crate::{Builds, RenderError};
+use crate::{Builds, Manifests, RenderError};
 
 /// How many commits are searched for one that builds.
 const MAX_EARLIER_COMMITS: usize = 10;
@@ -39,9 +40,9 @@ impl Builds {
         let steps = self.repository().branch_steps(before, MAX_EARLIER_COMMITS).unwrap_or_default();
         for earlier in steps.iter().filter_map(|step| step.parent.as_ref()) {
             let breaking = self.compare(config, environment, target, earlier, before)?;
-            let lost = breaking.map(BuildDiff::into_unbuilt_files).unwrap_or_default();
-            if !lost.is_empty() {
-                diff.keep_unchanged(&lost);
+            let stranded = breaking.map(BuildDiff::into_stranded_paths).unwrap_or_default();
+            if !stranded.is_empty() {
+                diff.keep_unchanged(&stranded, &*self.build(config, environment, target, earlier)?);
                 break;
             }
         }
@@ -55,34 +56,57 @@ impl BuildDiff {
             return failure.after_builds;
         }
         let removed = self.differences().filter_map(|(_, old, new)| old.filter(|_| new.is_none()));
-        let mut records = removed.filter(|text| text.contains("kind: UnknownEffect"));
-        records.any(|text| BuildGap::of_side(&parse(text)).is_mistake())
+        let mut records = removed.filter(|file| file.contains("kind: UnknownEffect"));
+        records.any(|file| BuildGap::of_side(&parse(file)).is_mistake())
     }
 
-    /// The old files that the new side lacks only because it does not build.
-    fn into_unbuilt_files(self) -> BTreeMap<String, String> {
-        let mut files = self.before.files;
-        match self.failure {
-            Some(failure) if failure.before_builds => {}
-            Some(_) => files.clear(),
-            None => files.retain(|_, text| Cause::of(&parse(text)) == Some(Cause::Unbuilt)),
+    /// If the change breaks a build, the old objects that the new side lacks and the cluster keeps.
+    fn into_stranded_paths(self) -> BTreeSet<String> {
+        let files = self.before.files.into_iter();
+        if let Some(failure) = self.failure {
+            return files.filter(|_| failure.before_builds).map(|(path, _)| path).collect();
         }
-        files
+        let (mut unbuilt, mut left_behind) = (BTreeSet::new(), BTreeSet::new());
+        for (path, old) in files.filter(|(path, _)| !self.after.files.contains_key(path)) {
+            let object = parse(&old);
+            if Cause::of(&object) == Some(Cause::Unbuilt) {
+                unbuilt.insert(path);
+            } else if is_record(&object) && object.get("leftBehind").is_some() {
+                left_behind.insert(path);
+            }
+        }
+        if unbuilt.is_empty() { unbuilt } else { &unbuilt | &left_behind }
     }
 
-    fn keep_unchanged(&mut self, lost: &BTreeMap<String, String>) {
+    fn keep_unchanged(&mut self, stranded: &BTreeSet<String>, last_build: &Manifests) {
+        let mut kept_names = BTreeSet::new();
+        let mut records = Vec::new();
         for (path, new) in &self.after.files {
-            let is_unchanged = lost.get(path).is_some_and(|old| {
-                marks::without_marks(old).is_some_and(|old| Some(old) == marks::without_marks(new))
-            });
-            // The text of a Secret lacks its values, which may differ.
-            if is_unchanged && parse(new).get("kind").is_none_or(|kind| kind != "Secret") {
-                self.before.files.entry(path.clone()).or_insert_with(|| new.clone());
+            let Some(old) = last_build.files.get(path) else { continue };
+            if self.before.files.contains_key(path) || old != new {
+                continue;
             }
+            let object = parse(new);
+            // The text of a Secret lacks its values, which may differ.
+            if stranded.contains(path) && text(&object, "/kind") != "Secret" {
+                let parts = ["/kind", "/metadata/namespace", "/metadata/name"];
+                kept_names.insert(parts.map(|part| text(&object, part)).join(".").to_lowercase());
+                self.before.files.insert(path.clone(), new.clone());
+            } else if is_record(&object) {
+                records.push((text(&object, "/metadata/name").to_owned(), path, new));
+            }
+        }
+        // The records of gaps and downloads are named after their application.
+        for (_, path, new) in records.into_iter().filter(|(name, ..)| kept_names.contains(name)) {
+            self.before.files.insert(path.clone(), new.clone());
         }
     }
 }
 
-fn parse(text: &str) -> Value {
-    first_document(text.as_bytes()).ok().flatten().unwrap_or_default()
+fn is_record(object: &Value) -> bool {
+    text(object, "/apiVersion") == "countersign.invalid/v1"
+}
+
+fn parse(file: &str) -> Value {
+    first_document(file.as_bytes()).ok().flatten().unwrap_or_default()
 }
