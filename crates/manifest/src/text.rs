@@ -5,6 +5,9 @@ use std::borrow::Cow;
 
 use crate::diagnostic::Problem;
 
+/// Starts a file that git-crypt has encrypted.
+pub const GIT_CRYPT_HEADER: &[u8] = b"\0GITCRYPT\0";
+
 /// The mark that some editors, mainly on Windows, write at the start of a file.
 pub const BYTE_ORDER_MARK: char = '\u{feff}';
 

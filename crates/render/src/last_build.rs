@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::BuildGap;
-use countersign_manifest::document::json::text;
+use countersign_manifest::document::effect::subject_of;
 use countersign_manifest::kustomization::first_document;
+use countersign_manifest::object;
 use countersign_plan::built::marks::Cause;
+use countersign_plan::built::records::{self, Record};
 use countersign_project::config::Config;
 use countersign_project::git::ObjectId;
 use serde_json::Value;
@@ -52,12 +54,24 @@ impl Builds {
 
 impl BuildDiff {
     fn repairs_build(&self) -> bool {
-        if let Some(failure) = &self.failure {
-            return failure.after_builds;
+        match &self.failure {
+            Some(failure) => failure.after_builds,
+            None => !self.repaired_applications().is_empty(),
         }
+    }
+
+    /// The applications whose files were at fault before the change, as `Kind namespace/name`.
+    fn repaired_applications(&self) -> BTreeSet<String> {
         let removed = self.differences().filter_map(|(_, old, new)| old.filter(|_| new.is_none()));
-        let mut records = removed.filter(|file| file.contains("kind: UnknownEffect"));
-        records.any(|file| BuildGap::of_side(&parse(file)).is_mistake())
+        let mut applications = BTreeSet::new();
+        for file in removed.filter(|file| file.contains("kind: UnknownEffect")) {
+            let record = parse(file);
+            let gap = BuildGap::of_side(&record);
+            if gap.is_mistake() {
+                applications.insert(gap.application.to_owned());
+            }
+        }
+        applications
     }
 
     /// If the change breaks a build, the old objects that the new side lacks and the cluster keeps.
@@ -68,10 +82,12 @@ impl BuildDiff {
         }
         let (mut unbuilt, mut left_behind) = (BTreeSet::new(), BTreeSet::new());
         for (path, old) in files.filter(|(path, _)| !self.after.files.contains_key(path)) {
-            let object = parse(&old);
-            if Cause::of(&object) == Some(Cause::Unbuilt) {
+            let manifest = parse(&old);
+            if Cause::of(&manifest) == Some(Cause::Unbuilt) {
                 unbuilt.insert(path);
-            } else if is_record(&object) && object.get("leftBehind").is_some() {
+            } else if object::identity(&manifest)
+                .is_ok_and(|own| Record::of(&own.id()) == Some(Record::Ownership))
+            {
                 left_behind.insert(path);
             }
         }
@@ -79,32 +95,39 @@ impl BuildDiff {
     }
 
     fn keep_unchanged(&mut self, stranded: &BTreeSet<String>, last_build: &Manifests) {
-        let mut kept_names = BTreeSet::new();
+        let repaired = self.repaired_applications();
+        let mut kept = BTreeSet::new();
         let mut records = Vec::new();
         for (path, new) in &self.after.files {
-            let Some(old) = last_build.files.get(path) else { continue };
-            if self.before.files.contains_key(path) || old != new {
+            let old = self.before.files.get(path);
+            if last_build.files.get(path) != Some(new) || old == Some(new) {
                 continue;
             }
-            let object = parse(new);
-            // The text of a Secret lacks its values, which may differ.
-            if stranded.contains(path) && text(&object, "/kind") != "Secret" {
-                let parts = ["/kind", "/metadata/namespace", "/metadata/name"];
-                kept_names.insert(parts.map(|part| text(&object, part)).join(".").to_lowercase());
+            let Ok(resource) = object::identity(&parse(new)) else { continue };
+            let subject = subject_of(&resource.kind, &resource.namespace, &resource.name);
+            let is_kept = match old {
+                // Its broken settings never took effect, so going back to the earlier ones prunes nothing.
+                Some(_) => repaired.contains(&subject),
+                // The text of a Secret lacks its values, which may differ.
+                None => stranded.contains(path) && !resource.is_secret(),
+            };
+            if is_kept {
+                kept.insert(subject);
                 self.before.files.insert(path.clone(), new.clone());
-            } else if is_record(&object) {
-                records.push((text(&object, "/metadata/name").to_owned(), path, new));
+            } else if old.is_none() && Record::of(&resource.id()).is_some() {
+                records.push((resource.id(), path, new));
             }
         }
-        // The records of gaps and downloads are named after their application.
-        for (_, path, new) in records.into_iter().filter(|(name, ..)| kept_names.contains(name)) {
-            self.before.files.insert(path.clone(), new.clone());
+        // The gaps and downloads of an application stay with it.
+        for (record, path, new) in records {
+            let application = records::application_of(&record);
+            if application
+                .is_some_and(|id| kept.contains(&subject_of(&id.kind, &id.namespace, &id.name)))
+            {
+                self.before.files.insert(path.clone(), new.clone());
+            }
         }
     }
-}
-
-fn is_record(object: &Value) -> bool {
-    text(object, "/apiVersion") == "countersign.invalid/v1"
 }
 
 fn parse(file: &str) -> Value {

@@ -121,6 +121,14 @@ pub(super) fn field(
             .iter()
             .for_each(|row| out.line(&format!("{:indent$}{}", "", out.paint(tone, row))));
     }
+    if let [Some(old), Some(new)] = values
+        && let step = format!("  {} -> {}", old.text, new.text)
+        && whole
+        && fits(&step)
+    {
+        out.hanging(indent, Tone::Plain, "", label, 2);
+        return out.line(&format!("{:indent$}{step}", ""));
+    }
     // A short label leaves room for the values beside it.
     let mut margin = format!("{:indent$}{label}  ", "");
     if label.width() > MAX_MARGIN_LABEL {

@@ -111,9 +111,17 @@ pub(super) fn diff_text(
 pub(super) fn describe_place<'l>(lines: impl Iterator<Item = &'l str>) -> String {
     const MAX_COLUMNS: usize = 200;
     // A lone bracket, as in JSON, tells no place.
-    let named = lines.filter(|line| line.contains(char::is_alphanumeric));
+    let named =
+        lines.filter(|line| line.contains(char::is_alphanumeric) && !is_bracketed_code(line));
     let steps = Vec::from_iter(named.map(|line| line.trim().trim_end_matches(':')));
     sanitize(&steps.join(" > "), TextKind::Source, MAX_COLUMNS)
+}
+
+/// Whether a line only resembles the header of a section, as `[ .items[]` of jq or `["a", "b"]` do.
+fn is_bracketed_code(line: &str) -> bool {
+    let Some(inner) = line.trim().strip_prefix('[') else { return false };
+    let name = inner.trim_start_matches('[').split(']').next().unwrap_or_default();
+    name.contains(['[', ',', '$'])
 }
 
 /// Such lines look the same on both sides.

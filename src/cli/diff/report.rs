@@ -177,6 +177,7 @@ impl Report<'_> {
             subject: subject.as_str(),
             sources: &sources,
             missing_downloads: &downloads,
+            downloads_may_explain_files: self.diff.downloads_may_explain_files,
             keeps_long_lines: session.review_columns().is_none(),
             gaps: &gaps,
             gap_summary: gap_summary.as_deref(),

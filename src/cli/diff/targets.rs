@@ -370,17 +370,15 @@ fn is_sample_entry_point(target: &Target) -> bool {
     })
 }
 
-/// Whether a kustomization above an overlay has it only as a comment, which is how people turn one off.
+/// Whether a kustomization above an overlay or entry point has it only as a comment, which is how people turn one off.
 fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
-    let Some(directory) = overlay_path(target) else { return false };
+    let entry_point = removed_targets::entry_point(target).map(|path| path.as_str());
+    let Some(directory) = overlay_path(target).or(entry_point) else { return false };
     // An environment is often deployed by itself.
     if environment_in(split(directory).1).is_some() {
         return false;
     }
-    ancestors_and_root(directory).skip(1).any(|above| {
-        let text = kustomization_in(above, files).unwrap_or_default();
-        commented_items(&text).any(|item| resolve(above, item).as_deref() == Some(directory))
-    })
+    turned_off(&format!("{directory}/kustomization.yaml"), files).is_some()
 }
 
 /// Says so if a kustomization above a file has its directory, or a manifest in that, only as a comment.

@@ -533,3 +533,91 @@ fn the_headline_names_the_chart_that_was_not_downloaded() {
     let text = review(&team, "sed -i s/1.0.0/1.1.0/ app/Chart.yaml");
     assert!(text.starts_with("Changes chart second 1.0.0 -> 1.1.0."), "{text}");
 }
+
+#[test]
+fn going_back_from_a_misspelt_component_prunes_nothing() {
+    let flux = FLUX.replace("path: ", "components: [../extra], path: ");
+    let component =
+        "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nresources: [a.yaml]\n";
+    let team = without_project(&[
+        ("cluster/app.yaml", &flux),
+        ("app/web.yaml", WEB),
+        ("extra/kustomization.yaml", component),
+        ("extra/a.yaml", &config_map("a")),
+    ]);
+    let text = review(
+        &team,
+        "sed -i s/extra/exrta/ cluster/app.yaml; git commit -qam break; sed -i s/exrta/extra/ cluster/app.yaml",
+    );
+    assert!(text.contains("Repairs the build") && !text.contains("OUTAGE"), "{text}");
+    assert!(text.contains("-spec: {components: [../exrta]"), "{text}");
+}
+
+#[test]
+fn a_file_of_git_crypt_hides_only_itself() {
+    let kustomization = ("app/kustomization.yaml", "resources: [web.yaml, secret.yaml]\n");
+    for (build_file, directory) in [
+        (kustomization, "app"),
+        (("app/Chart.yaml", CHART), "app/templates"),
+        (("app/README.md", "Plain manifests.\n"), "app"),
+    ] {
+        let team = without_project(&[
+            (".gitattributes", "secret.yaml filter=git-crypt diff=git-crypt\n"),
+            ("root/app.yaml", &application("path: app")),
+            build_file,
+            (&format!("{directory}/web.yaml"), WEB),
+            (&format!("{directory}/secret.yaml"), "\0GITCRYPT\0abc"),
+        ]);
+        let text = review(&team, &format!("sed -i s/web:1/web:2/ {directory}/web.yaml"));
+        assert!(text.contains("~ Deployment shop/web"), "{text}");
+        assert!(text.contains("secret.yaml is encrypted by git-crypt"), "{text}");
+    }
+}
+
+#[test]
+fn an_unchanged_long_text_of_a_generated_config_map_is_no_change() {
+    let long = format!("[\n{}1]\n", "1,\n".repeat(100));
+    let team = without_project(&[
+        (
+            "app/kustomization.yaml",
+            "configMapGenerator: [{name: a, files: [long.json, short.txt]}]\n",
+        ),
+        ("app/long.json", &long),
+        ("app/short.txt", "one\n"),
+    ]);
+    let text = review(&team, "echo two > app/short.txt");
+    assert!(text.contains("two") && !text.contains("long.json"), "{text}");
+}
+
+#[test]
+fn a_root_chart_has_the_values_of_the_application_further_down_that_installs_it() {
+    let named = |name: &str, source: &str| application(source).replace("name: app", name);
+    let app = application("path: app, kustomize: {namePrefix: '{{ .Values.prefix }}'}");
+    let root = "path: root, helm: {parameters: [{name: prefix, value: real-}]}";
+    let team = without_project(&[
+        ("root/Chart.yaml", CHART),
+        ("root/values.yaml", "prefix: default-\n"),
+        ("root/templates/app.yaml", &app),
+        ("root/templates/argocd.yaml", &named("name: argocd", "path: argocd")),
+        ("argocd/root.yaml", &named("name: root", root)),
+        ("app/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+    assert!(text.contains("shop/real-web") && !text.contains("default-web"), "{text}");
+}
+
+#[test]
+fn an_application_that_is_commented_out_is_no_cluster() {
+    let off = FLUX.replace("./app", "./trial/off/app").replace("name: app", "name: off-app");
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("trial/kustomization.yaml", "resources:\n- a.yaml\n# - ./off/sync.yaml  (for now)\n"),
+        ("trial/a.yaml", &config_map("b")),
+        ("trial/off/sync.yaml", &off),
+        ("trial/off/app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ trial/off/app/web.yaml");
+    assert!(!text.contains("~ Deployment") && text.contains("only as a comment"), "{text}");
+}

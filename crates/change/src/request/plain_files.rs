@@ -7,6 +7,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::kustomization::split;
 use countersign_manifest::read::{self, Document};
+use countersign_manifest::text::GIT_CRYPT_HEADER;
 use countersign_manifest::{Limits, object, secret_values};
 use countersign_plan::check::directory::{edited_objects, is_manifest_or_kustomization};
 use countersign_project::config::{Config, DirectoryTarget, TargetPath};
@@ -20,8 +21,6 @@ use super::is_plan_record;
 use super::owner::{Owner, deployers, environments_of, owners};
 use super::rules::is_only_rule;
 use super::source_secrets::is_secret_as_a_whole;
-
-const GIT_CRYPT_HEADER: &[u8] = b"\0GITCRYPT\0";
 
 /// A changed file of a target.
 #[derive(Clone, Debug, PartialEq, Eq)]

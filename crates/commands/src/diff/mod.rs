@@ -99,6 +99,8 @@ pub struct Diff {
     pub warnings: BTreeSet<String>,
     /// Where the charts and bases come from that were needed and not downloaded.
     pub missing_downloads: BTreeSet<String>,
+    /// Whether some of them are only named because they may use a file that was not understood.
+    pub downloads_may_explain_files: bool,
     /// All that a consent would download from, also for the applications that do not change.
     pub withheld_downloads: BTreeSet<String>,
     /// The options that would render files which were not understood, quoted for a shell.

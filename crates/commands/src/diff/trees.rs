@@ -120,6 +120,7 @@ impl<'c> TreeComparer<'c> {
         }
         templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session)?;
         let hidden = self.downloads_that_may_reach(range, &diff);
+        diff.downloads_may_explain_files = !hidden.is_subset(&diff.missing_downloads);
         diff.missing_downloads.extend(hidden);
         diff.withheld_downloads = self.builds.withheld_downloads();
         Ok(diff)

@@ -111,7 +111,7 @@ impl Engine {
             Ok(Arc::new(Deployment { nodes, cluster_names, tree, entry, is_root_switched }))
         };
         for _ in 0..MAX_PASSES {
-            let Some(mut nodes) = context.pass() else { break };
+            let Some(mut nodes) = context.pass(None) else { break };
             if context.finish_pass() {
                 nodes.iter_mut().for_each(|node| self.bind_gaps(node, local));
                 self.assign_failed_downloads(entry, &nodes);
@@ -141,8 +141,9 @@ impl Context<'_> {
         Application::in_own_cluster(Kind::EntryPoint, object, None)
     }
 
-    /// Builds all applications, level by level; `None` if there are too many.
-    fn pass(&mut self) -> Option<Vec<Node>> {
+    /// Builds all applications, level by level; `None` if there are too many. A `manager` takes the
+    /// place of the entry point.
+    fn pass(&mut self, manager: Option<&Application>) -> Option<Vec<Node>> {
         let (mut nodes, mut open, mut seen) = (Vec::new(), vec![self.root()], BTreeSet::new());
         let is_first_outline = self.outline.is_some_and(|outline| outline.demand.is_empty());
         let threads = if is_first_outline { PARALLEL_DOWNLOADS } else { 1 };
@@ -161,7 +162,14 @@ impl Context<'_> {
                 self.build(one)
             });
             for mut node in built {
-                let children = self.children(&mut node, nodes.len()).into_iter();
+                let children = self.children(&mut node, nodes.len(), manager);
+                let is_unmanaged = nodes.first().is_some_and(|root: &Node| root.output.is_some());
+                if is_unmanaged
+                    && let Some(found) = children.iter().find(|one| self.installs_root_chart(one))
+                {
+                    return self.pass(Some(&Application { parent: Some(0), ..found.clone() }));
+                }
+                let children = children.into_iter();
                 open.extend(children.filter(|one| seen.insert((one.id(), one.spec().to_string()))));
                 nodes.push(node);
             }
@@ -172,7 +180,12 @@ impl Context<'_> {
         None
     }
 
-    fn children(&mut self, node: &mut Node, position: usize) -> Vec<Application> {
+    fn children(
+        &mut self,
+        node: &mut Node,
+        position: usize,
+        manager: Option<&Application>,
+    ) -> Vec<Application> {
         let (parent, Some(output)) = (&node.application, &node.output) else { return Vec::new() };
         self.add(parent, output);
         let child = |written: &Value| {
@@ -201,7 +214,8 @@ impl Context<'_> {
             return vec![new_root.application.clone()];
         }
         if parent.kind == Kind::EntryPoint
-            && let Some(own) = children.iter().find(|one| self.manages_entry_point(one))
+            && let Some(own) =
+                manager.or_else(|| children.iter().find(|one| self.manages_entry_point(one)))
         {
             // Its patches and variables decide what the folder deploys.
             node.output = None;
@@ -211,15 +225,28 @@ impl Context<'_> {
         children
     }
 
+    fn names_entry_folder(&self, one: &Application) -> bool {
+        let path = one.spec().text_or("path", one.spec().text("source/path"));
+        matches!(one.kind, Kind::Kustomization | Kind::Application)
+            && locate("", path.trim_start_matches('/')) == Ok(self.folder())
+            && !one.spec().has("source/directory/include")
+            && !one.spec().has("source/directory/exclude")
+            && one.destination == one.home
+    }
+
+    /// Whether an application further down installs the chart that is the entry point. Then its values
+    /// count, and not the chart's defaults.
+    fn installs_root_chart(&self, one: &Application) -> bool {
+        self.engine.setup.reads_more
+            && one.kind == Kind::Application
+            && self.names_entry_folder(one)
+            && self.local.contains(&join(&self.folder(), "Chart.yaml"))
+            && !self.build(one).inputs.paths.is_empty()
+    }
+
     /// Whether this application deploys the entry point's folder, including itself.
     fn manages_entry_point(&self, one: &Application) -> bool {
-        let path = one.spec().text_or("path", one.spec().text("source/path"));
-        if !matches!(one.kind, Kind::Kustomization | Kind::Application)
-            || locate("", path.trim_start_matches('/')) != Ok(self.folder())
-            || one.spec().has("source/directory/include")
-            || one.spec().has("source/directory/exclude")
-            || one.destination != one.home
-        {
+        if !self.names_entry_folder(one) {
             return false;
         }
         let Node { output, inputs, .. } = self.build(one);

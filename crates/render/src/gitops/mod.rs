@@ -23,6 +23,7 @@ mod failure;
 mod faults;
 mod flux;
 mod folder;
+mod git_crypt;
 mod guesses;
 mod helm;
 mod ignored_edits;

@@ -84,6 +84,8 @@ pub struct ChangeContext<'c> {
     pub build_notes: &'c [String],
     /// Where the charts and bases come from that `--download` would get. Untrusted text, which is masked already.
     pub missing_downloads: &'c [String],
+    /// Whether some of them are only named because they may use a file that was not understood.
+    pub downloads_may_explain_files: bool,
     /// What the plans do not show.
     pub gaps: &'c [Gap],
     /// A sentence for the first line, if the gaps may hide an effect: `1 file was not understood.`

@@ -236,7 +236,8 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
 
     let description = &mut old.description;
     let notes = description.parts.drain(..).chain(new.description.parts);
-    parts.extend(notes.filter(|part| !matches!(part, Part::Field(_))));
+    // Fields and folded texts were compared with nothing, and the comparison above replaces them.
+    parts.extend(notes.filter(|part| !matches!(part, Part::Field(_) | Part::Counted(_))));
     parts.dedup_by(|next, part| matches!(part, Part::Note(_)) && next == part);
     description.parts = parts;
     if let Some(stem) = stem {

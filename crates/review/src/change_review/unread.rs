@@ -341,6 +341,12 @@ pub(super) fn missing_downloads(
         line.push(Span::text(", for "));
         line.extend(comma_list(&users, context.detail, |(name, _)| Span::clone(name)));
     }
+    if context.downloads_may_explain_files {
+        let link = if users.is_empty() { "," } else { ", and" };
+        line.push(Span::text(format!(
+            "{link} for applications that may use what was not understood"
+        )));
+    }
     line.extend([Span::text(". Add "), Span::Command("--download".to_owned()), Span::text(".")]);
     Some(line)
 }

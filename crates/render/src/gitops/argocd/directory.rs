@@ -56,7 +56,7 @@ pub(in crate::gitops) fn build(
     }
     let mut files = Files::new();
     for path in paths {
-        let file = inputs.file(tree, path);
+        let file = engine.plain_file(tree, path, inputs);
         files.extend(inputs.tolerate(file).map(|blob| (path.clone(), blob)));
     }
     inputs.paths.retain(|path| !engine.is_plan_file(path));

@@ -212,6 +212,7 @@ impl Engine {
             return Err(Failure::missing(&join(folder, "Chart.yaml")));
         }
         self.apply_helmignore(&mut files)?;
+        self.drop_encrypted_templates(tree, folder, &mut files, inputs);
         // Unpacked, their templates can be searched for random values.
         let is_packed =
             |path: &String| split(split(path).0).1 == "charts" && path.ends_with(".tgz");

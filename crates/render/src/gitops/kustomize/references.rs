@@ -172,7 +172,10 @@ impl<'r> Rewriter<'r> {
     pub(super) fn file(&mut self, entry: &str) -> Built<Blob> {
         match entry.contains("://") {
             true => self.engine.download_file(entry, self.inputs),
-            false => self.inputs.file(self.place.tree, &locate(self.place.folder, entry)?),
+            false => {
+                let path = locate(self.place.folder, entry)?;
+                self.engine.plain_file(self.place.tree, &path, self.inputs)
+            }
         }
     }
 

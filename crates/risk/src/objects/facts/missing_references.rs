@@ -202,6 +202,10 @@ impl Check<'_, '_> {
         if names.iter().any(is_outside_git) || graph.exists(names, Side::After) {
             return false;
         }
+        // An operator may look a name up in its own service, and not in the namespace.
+        if added.is_doubtful && graph.is_unknown_kind(user) && self.has_namesake(names) {
+            return false;
+        }
         // The pods of a rendered chart have the reference themselves.
         if added.field == VALUES && !is_unbuilt(graph, user) {
             return false;
@@ -214,6 +218,14 @@ impl Check<'_, '_> {
         self.searches += 1;
         !names.iter().any(|name| {
             has_possible_creator(graph, user, name, hides_objects) || self.was_named_before(name)
+        })
+    }
+
+    /// Whether another namespace has an object of an operator's kind with one of these names.
+    fn has_namesake(&self, names: &[ResourceId]) -> bool {
+        names.iter().filter(|name| self.graph.is_unknown_kind(name)).any(|name| {
+            let mut of_kind = self.graph.of_kind(&name.group, &name.kind);
+            of_kind.any(|(_, node)| node.id.name == name.name && node.after.is_some())
         })
     }
 
