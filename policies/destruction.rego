@@ -103,9 +103,15 @@ claims_of_new_workloads contains [change.resource.namespace, mounted_claims(chan
 	some change in input.effect.changes
 	change.actions == ["create"]
 	change.resource.kind in {"DaemonSet", "Deployment", "StatefulSet"}
+	object.get(change.after, ["spec", "replicas"], 1) != 0
 }
 
-mounted_claims(workload) := {volume.persistentVolumeClaim.claimName | some volume in workload.spec.template.spec.volumes}
+mounted_claims(workload) := {volume.persistentVolumeClaim.claimName |
+	some volume in workload.spec.template.spec.volumes
+	some container in workload.spec.template.spec.containers
+	some mount in container.volumeMounts
+	mount.name == volume.name
+}
 
 stateful_loss(change) := "uses persistent data, and this change takes a replacement" if {
 	"create" in change.actions

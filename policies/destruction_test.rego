@@ -71,25 +71,30 @@ test_removing_what_holds_data_is_denied if {
 	fixtures.ids(destruction.deny) == {"stateful_removed"} with input as stateful_plan({})
 }
 
-mounting(claim) := {"spec": {"template": {"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": claim}}]}}}}
+mounting(claim) := {"spec": {"template": {"spec": {
+	"containers": [{"volumeMounts": [{"name": "own"}]}],
+	"volumes": [{"name": "own", "persistentVolumeClaim": {"claimName": claim}}],
+}}}}
 
-renamed(resource, claim) := fixtures.plan({
+renamed(resource, workload) := fixtures.plan({
 	"changes": [
 		object.union(fixtures.change, {"actions": ["delete"], "class": "outage", "before": mounting("data")}),
-		object.union(fixtures.change, {"id": "new", "actions": ["create"], "resource": resource, "after": mounting(claim)}),
+		object.union(fixtures.change, {"id": "new", "actions": ["create"], "resource": resource, "after": workload}),
 	],
 	"impact": object.union(fixtures.impact, {"stateful": ["apps/Deployment/shop/web"]}),
 })
 
 test_a_workload_that_hands_its_claims_to_a_new_one_passes if {
-	count(destruction.deny) == 0 with input as renamed({"name": "store"}, "data")
+	count(destruction.deny) == 0 with input as renamed({"name": "store"}, mounting("data"))
 }
 
-test_only_a_lasting_workload_with_the_same_claims_is_a_successor if {
+test_only_a_running_workload_with_the_same_claims_is_a_successor if {
 	every plan in [
-		renamed({"name": "store"}, "empty"),
-		renamed({"namespace": "wiki"}, "data"),
-		renamed({"kind": "Job"}, "data"),
+		renamed({"name": "store"}, mounting("empty")),
+		renamed({"namespace": "wiki"}, mounting("data")),
+		renamed({"kind": "Job"}, mounting("data")),
+		renamed({"name": "store"}, object.union(mounting("data"), {"spec": {"replicas": 0}})),
+		renamed({"name": "store"}, object.union(mounting("data"), {"spec": {"template": {"spec": {"containers": []}}}})),
 	] {
 		fixtures.ids(destruction.deny) == {"stateful_removed"} with input as plan
 	}

@@ -29,7 +29,7 @@ pub fn is_cluster_scoped(group: &str, kind: &str) -> Option<bool> {
 }
 
 /// Whether a word is a built-in kind, ignoring case. File names spell kinds in lower case.
-pub fn is_lower_case_kind(word: &str) -> bool {
+pub fn is_kind_in_any_case(word: &str) -> bool {
     let mut kinds = KINDS.cluster_scoped.values().chain(KINDS.namespaced.values()).flatten();
     kinds.any(|kind| kind.eq_ignore_ascii_case(word))
 }

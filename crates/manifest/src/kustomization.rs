@@ -281,7 +281,8 @@ pub fn commented_items(kustomization: &str) -> impl Iterator<Item = &str> {
     kustomization
         .lines()
         .filter_map(|line| line.trim().strip_prefix('#')?.trim().strip_prefix("- "))
-        .filter_map(|item| item.split_whitespace().next())
+        .filter_map(|item| item.split(['#', '(']).next())
+        .map(str::trim_end)
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use countersign_manifest::kustomization::first_document;
 use countersign_manifest::object;
 use countersign_plan::built::marks::Cause;
 use countersign_plan::built::records::{self, Record};
+use countersign_plan::built::without_built_fields;
 use countersign_project::config::Config;
 use countersign_project::git::ObjectId;
 use serde_json::Value;
@@ -35,16 +36,18 @@ impl Builds {
         before: &ObjectId,
         diff: &mut BuildDiff,
     ) -> Result<(), RenderError> {
-        if !diff.repairs_build() {
+        let repaired = diff.repaired_applications();
+        if repaired.is_empty() && !diff.failure.as_ref().is_some_and(|failure| failure.after_builds)
+        {
             return Ok(());
         }
         // A tree has no history.
         let steps = self.repository().branch_steps(before, MAX_EARLIER_COMMITS).unwrap_or_default();
         for earlier in steps.iter().filter_map(|step| step.parent.as_ref()) {
-            let breaking = self.compare(config, environment, target, earlier, before)?;
-            let stranded = breaking.map(BuildDiff::into_stranded_paths).unwrap_or_default();
-            if !stranded.is_empty() {
-                diff.keep_unchanged(&stranded, &*self.build(config, environment, target, earlier)?);
+            let since = self.compare(config, environment, target, earlier, before)?;
+            if let Some(breaking) = since.filter(|since| since.breaks_any_of(&repaired)) {
+                let last_build = self.build(config, environment, target, earlier)?;
+                diff.keep_unchanged(&breaking.into_stranded_paths(), &repaired, &last_build);
                 break;
             }
         }
@@ -52,50 +55,56 @@ impl Builds {
     }
 }
 
+/// The applications whose files these records find at fault, as `Kind namespace/name`.
+fn faulty_applications<'f>(files: impl Iterator<Item = &'f String>) -> BTreeSet<String> {
+    let mut applications = BTreeSet::new();
+    for file in files.filter(|file| file.contains("kind: UnknownEffect")) {
+        let record = parse(file);
+        let gap = BuildGap::of_side(&record);
+        if gap.is_mistake() {
+            applications.insert(gap.application.to_owned());
+        }
+    }
+    applications
+}
+
 impl BuildDiff {
-    fn repairs_build(&self) -> bool {
-        match &self.failure {
-            Some(failure) => failure.after_builds,
-            None => !self.repaired_applications().is_empty(),
-        }
-    }
-
-    /// The applications whose files were at fault before the change, as `Kind namespace/name`.
     fn repaired_applications(&self) -> BTreeSet<String> {
-        let removed = self.differences().filter_map(|(_, old, new)| old.filter(|_| new.is_none()));
-        let mut applications = BTreeSet::new();
-        for file in removed.filter(|file| file.contains("kind: UnknownEffect")) {
-            let record = parse(file);
-            let gap = BuildGap::of_side(&record);
-            if gap.is_mistake() {
-                applications.insert(gap.application.to_owned());
-            }
-        }
-        applications
+        &faulty_applications(self.before.files.values())
+            - &faulty_applications(self.after.files.values())
     }
 
-    /// If the change breaks a build, the old objects that the new side lacks and the cluster keeps.
+    /// Whether one of these applications, or a target that is built as a whole, is at fault only
+    /// after the change. It may be new.
+    fn breaks_any_of(&self, applications: &BTreeSet<String>) -> bool {
+        if let Some(failure) = &self.failure {
+            return failure.before_builds;
+        }
+        let broken = &faulty_applications(self.after.files.values())
+            - &faulty_applications(self.before.files.values());
+        !broken.is_disjoint(applications)
+    }
+
+    /// For a change that breaks a build, the old objects that the new side lacks and the cluster keeps.
     fn into_stranded_paths(self) -> BTreeSet<String> {
         let files = self.before.files.into_iter();
-        if let Some(failure) = self.failure {
-            return files.filter(|_| failure.before_builds).map(|(path, _)| path).collect();
-        }
-        let (mut unbuilt, mut left_behind) = (BTreeSet::new(), BTreeSet::new());
-        for (path, old) in files.filter(|(path, _)| !self.after.files.contains_key(path)) {
-            let manifest = parse(&old);
-            if Cause::of(&manifest) == Some(Cause::Unbuilt) {
-                unbuilt.insert(path);
-            } else if object::identity(&manifest)
-                .is_ok_and(|own| Record::of(&own.id()) == Some(Record::Ownership))
-            {
-                left_behind.insert(path);
-            }
-        }
-        if unbuilt.is_empty() { unbuilt } else { &unbuilt | &left_behind }
+        let is_kept = |old: &str| {
+            let manifest = parse(old);
+            let record = object::identity(&manifest).ok().and_then(|own| Record::of(&own.id()));
+            Cause::of(&manifest) == Some(Cause::Unbuilt) || record == Some(Record::Ownership)
+        };
+        let lost = files.filter(|(path, _)| !self.after.files.contains_key(path));
+        lost.filter(|(_, old)| self.failure.is_some() || is_kept(old))
+            .map(|(path, _)| path)
+            .collect()
     }
 
-    fn keep_unchanged(&mut self, stranded: &BTreeSet<String>, last_build: &Manifests) {
-        let repaired = self.repaired_applications();
+    fn keep_unchanged(
+        &mut self,
+        stranded: &BTreeSet<String>,
+        repaired: &BTreeSet<String>,
+        last_build: &Manifests,
+    ) {
         let mut kept = BTreeSet::new();
         let mut records = Vec::new();
         for (path, new) in &self.after.files {
@@ -106,8 +115,11 @@ impl BuildDiff {
             let Ok(resource) = object::identity(&parse(new)) else { continue };
             let subject = subject_of(&resource.kind, &resource.namespace, &resource.name);
             let is_kept = match old {
-                // Its broken settings never took effect, so going back to the earlier ones prunes nothing.
-                Some(_) => repaired.contains(&subject),
+                // Nothing was built from the broken settings, so going back to the earlier ones prunes nothing.
+                Some(old) => {
+                    repaired.contains(&subject)
+                        && without_built_fields(parse(old)) == without_built_fields(parse(new))
+                }
                 // The text of a Secret lacks its values, which may differ.
                 None => stranded.contains(path) && !resource.is_secret(),
             };

@@ -190,7 +190,10 @@ fn way_on(cause: Cause, owner: &str, is_flux: bool) -> Option<Line> {
         Cause::Reinstalled => (guard, "rename or move the release."),
         Cause::ChartRenamed => {
             let setting = Span::Command("upgrade.chartNameChangeStrategy: InPlaceUpdate".into());
-            (vec![Span::text("give the HelmRelease "), setting], "rename the chart.")
+            (
+                vec![Span::text("give the HelmRelease "), setting],
+                "rename the chart, if it keeps the immutable fields such as selectors.",
+            )
         }
         Cause::GuardTooLate => (vec![Span::text("only turn pruning off")], "remove the object."),
         Cause::RootSwitched | Cause::RootMissing => (

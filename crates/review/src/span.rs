@@ -1,7 +1,7 @@
 //! Lines are made of spans that record where their text came from, so none can bypass sanitizing.
 
 use countersign_core::document::ids::{IdParts, ResourceId};
-use countersign_manifest::builtin_kinds::is_lower_case_kind;
+use countersign_manifest::builtin_kinds::is_kind_in_any_case;
 use countersign_manifest::object;
 use countersign_plan::built::UNNAMED_OWN_CLUSTER;
 
@@ -94,7 +94,7 @@ const WELL_KNOWN_GROUPS: [&str; 5] = [
 pub(crate) fn short_id(id: &ResourceId) -> ResourceId {
     let is_known =
         WELL_KNOWN_GROUPS.contains(&id.group.as_str()) || id.group.ends_with(".toolkit.fluxcd.io");
-    if is_known && !is_lower_case_kind(&id.kind) {
+    if is_known && !is_kind_in_any_case(&id.kind) {
         return IdParts { group: String::new(), ..IdParts::clone(id) }.into();
     }
     id.clone()

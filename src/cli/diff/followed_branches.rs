@@ -1,4 +1,4 @@
-//! Finds the branches that applications follow, and that the reviewed commit has reached.
+//! Finds the branches that applications follow, and that have had the files of the reviewed commit.
 
 use std::collections::BTreeSet;
 
@@ -10,8 +10,11 @@ use countersign_render::discovery::repository::RepositoryFiles;
 /// The fields by which Argo CD and Flux name a branch.
 const BRANCH_FIELDS: [&str; 4] = ["branch", "ref", "revision", "targetRevision"];
 
-/// Those of `origin` that have `commit`, beside the usual default branches. Uncommitted files are on none.
-pub(super) fn containing(
+/// How far back a branch is searched.
+const MAX_COMMITS: usize = 10_000;
+
+/// Those of `origin` that have pointed at `commit`, beside the usual default branches. Uncommitted files are on none.
+pub(super) fn once_at(
     commit: &ObjectId,
     files: &RepositoryFiles,
     repository: &Repository,
@@ -24,13 +27,16 @@ pub(super) fn containing(
     }
     // Each branch takes a walk through history, and most belong to pull requests.
     let named = named_revisions(files);
-    branches.retain(|branch| named.contains(branch) && has_commit(branch, commit, repository));
+    branches.retain(|branch| named.contains(branch) && was_at(branch, commit, repository));
     branches
 }
 
-fn has_commit(branch: &str, commit: &ObjectId, repository: &Repository) -> bool {
+/// A branch that has only merged the commit may never have had its files.
+fn was_at(branch: &str, commit: &ObjectId, repository: &Repository) -> bool {
     let tip = repository.tracking_ref(branch).and_then(|name| repository.resolve_revision(&name));
-    matches!(tip, Ok(Some(tip)) if repository.is_ancestor(commit, &tip).unwrap_or(false))
+    let Ok(Some(tip)) = tip else { return false };
+    let steps = repository.branch_steps(&tip, MAX_COMMITS).unwrap_or_default();
+    steps.iter().any(|step| step.id == *commit)
 }
 
 /// The files are not parsed, so that the values of charts and templates count too.

@@ -316,7 +316,7 @@ impl Side {
         let mut survey = || match rules.has_typed_command() {
             true => Ok(Default::default()),
             false => {
-                let branches = followed_branches::containing(tree, &files, repository);
+                let branches = followed_branches::once_at(tree, &files, repository);
                 survey_tree(checkout.tree(), tree, &branches, session)
             }
         };
@@ -378,7 +378,15 @@ fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
     if environment_in(split(directory).1).is_some() {
         return false;
     }
-    turned_off(&format!("{directory}/kustomization.yaml"), files).is_some()
+    // The kustomization names the directory of an overlay, but a file of an entry point.
+    let is_target = |item: &str| match entry_point {
+        Some(_) => object::is_manifest_name(item) && split(item).0 == directory,
+        None => item == directory,
+    };
+    ancestors_and_root(directory).skip(1).any(|above| {
+        let text = kustomization_in(above, files).unwrap_or_default();
+        commented_items(&text).filter_map(|item| resolve(above, item)).any(|item| is_target(&item))
+    })
 }
 
 /// Says so if a kustomization above a file has its directory, or a manifest in that, only as a comment.

@@ -5,6 +5,10 @@ use super::diff::{CLAIM, FLUX, with_programs, without_project};
 use super::nothing_invented::{CHART, application, review};
 use crate::team::requests::team::config_map;
 
+const SECRET_READER: &str =
+    "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: all}
+rules: [{apiGroups: [''], resources: [secrets], verbs: [list]}]\n";
+
 #[test]
 fn an_edit_that_argo_cd_ignores_is_only_a_possible_outage() {
     for (rule, is_ignored) in [
@@ -490,11 +494,9 @@ fn the_first_line_counts_deleted_claims_of_all_sizes() {
 
 #[test]
 fn a_repair_raises_no_alarm_for_what_the_last_build_had() {
-    let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: all}
-rules: [{apiGroups: [''], resources: [secrets], verbs: [list]}]\n";
     let files = [
         ("app/kustomization.yaml", "resources: [role.yaml]\n"),
-        ("app/role.yaml", role),
+        ("app/role.yaml", SECRET_READER),
         ("cluster/app.yaml", FLUX),
     ];
     let break_build = "sed -i s/role/rule/ app/kustomization.yaml; git commit -qam break";
@@ -513,7 +515,8 @@ rules: [{apiGroups: [''], resources: [secrets], verbs: [list]}]\n";
 #[test]
 fn an_application_gets_the_commits_of_the_branch_that_it_follows() {
     let root = application("path: app,\n  targetRevision: live\n  ");
-    for (tip, is_reached) in [("HEAD", true), ("HEAD^", false)] {
+    let merge = "$(git commit-tree -m merge -p HEAD^ -p HEAD HEAD^^{tree})";
+    for (tip, is_reached) in [("HEAD", true), ("HEAD^", false), (merge, false)] {
         let team = without_project(&[("root/app.yaml", &root), ("app/web.yaml", WEB)]);
         let text = team.ok(&with_programs(&format!(
             "sed -i s/web:1/web:2/ app/web.yaml; git commit -qam new
@@ -620,4 +623,102 @@ fn an_application_that_is_commented_out_is_no_cluster() {
     ]);
     let text = review(&team, "sed -i s/web:1/web:2/ trial/off/app/web.yaml");
     assert!(!text.contains("~ Deployment") && text.contains("only as a comment"), "{text}");
+}
+
+#[test]
+fn a_repair_recalls_nothing_that_was_pruned_in_between() {
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("cluster/a.yaml", &config_map("a")),
+        ("app/role.yaml", SECRET_READER),
+    ]);
+    let text = review(
+        &team,
+        "mv cluster/app.yaml ../app.yaml; git commit -qam remove
+        sed 's|./app|./pap|' ../app.yaml > cluster/app.yaml; git add -A; git commit -qm break
+        cp ../app.yaml cluster/app.yaml",
+    );
+    assert!(text.contains("DENIED by policy escalation"), "{text}");
+}
+
+#[test]
+fn a_repair_keeps_the_settings_that_took_effect_without_a_build() {
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", WEB)]);
+    let text = review(
+        &team,
+        "sed -i 's|./app|./pap, serviceAccountName: limited|' cluster/app.yaml; git commit -qam break
+        git checkout HEAD^ -- cluster",
+    );
+    assert!(text.contains("[identity]"), "{text}");
+}
+
+#[test]
+fn a_second_installation_of_the_root_chart_does_not_replace_it() {
+    let named = |name: &str, source: &str| application(source).replace("name: app", name);
+    let only_in_root = |text: String| format!("{{{{ if .Values.first }}}}\n{text}{{{{ end }}}}\n");
+    let second = "path: root, helm: {valuesObject: {first: false}}";
+    let team = without_project(&[
+        ("root/Chart.yaml", CHART),
+        ("root/values.yaml", "first: true\n"),
+        ("root/templates/app.yaml", &only_in_root(application("path: app"))),
+        ("root/templates/tenants.yaml", &only_in_root(named("name: tenants", "path: tenants"))),
+        ("tenants/second.yaml", &named("name: second", second)),
+        ("app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+    assert!(text.contains("~ Deployment shop/web") && !text.contains("Not "), "{text}");
+}
+
+#[test]
+fn prose_in_a_comment_turns_nothing_off() {
+    let team = without_project(&[
+        (
+            "k8s/kustomization.yaml",
+            "resources: [a.yaml]\n# - db is applied separately\n# - db/job.yaml\n",
+        ),
+        ("k8s/a.yaml", &config_map("a")),
+        ("k8s/db/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("k8s/db/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ k8s/db/web.yaml");
+    assert!(text.contains("~ Deployment"), "{text}");
+}
+
+#[test]
+fn a_release_that_is_installed_anew_has_no_immutable_field() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}
+spec: {chart: {spec: {chart: ./old, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}}\n";
+    let chart = |name: &str| format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n");
+    let team = without_project(&[
+        ("cluster/release.yaml", release),
+        ("cluster/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("old/Chart.yaml", &chart("old")),
+        ("old/templates/web.yaml", WEB),
+        ("new/Chart.yaml", &chart("new")),
+        ("new/templates/web.yaml", &WEB.replace("app: web", "app: shop")),
+    ]);
+    let text = review(&team, "sed -i 's|./old|./new|' cluster/release.yaml");
+    assert!(text.contains("Flux uninstalls") && text.contains("selector"), "{text}");
+    assert!(!text.contains("WILL NOT APPLY") && !text.contains("refused"), "{text}");
+}
+
+#[test]
+fn a_secret_that_goes_with_its_only_reader_is_no_outage() {
+    let secret = "apiVersion: external-secrets.io/v1\nkind: ExternalSecret\nmetadata: {name: token, namespace: shop}
+spec: {secretStoreRef: {name: vault}, dataFrom: [{extract: {key: bot}}]}\n";
+    let bot = |name: &str, field: &str| {
+        format!(
+            "apiVersion: bots.example/v1\nkind: Bot\nmetadata: {{name: {name}, namespace: shop}}\nspec: {{{field}}}\n"
+        )
+    };
+    for (field, is_reader) in [("tokenSecretRef: {name: token}", true), ("topic: token", false)] {
+        let team = without_project(&[
+            ("app/secret.yaml", secret),
+            ("app/bot.yaml", &bot("first", field)),
+            ("app/other.yaml", &bot("second", "topic: news")),
+        ]);
+        let text = review(&team, "rm app/secret.yaml app/bot.yaml");
+        assert_eq!(text.contains("its Secret goes with it"), !is_reader, "{text}");
+    }
 }

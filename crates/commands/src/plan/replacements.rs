@@ -41,7 +41,7 @@ pub(super) fn plan_built_with_replacements(
         let is_never_sent =
             change.replace_paths.iter().all(|field| origin.never_updates(&change.after, field));
         let is_up_to_controller =
-            origin.recreates(&change.after) || (is_never_sent && !change.replace_paths.is_empty());
+            origin.recreates(change) || (is_never_sent && !change.replace_paths.is_empty());
         let needs_no_consent = hook::is_made_anew(&change.after)
             || (config.gitops.is_discovered && is_up_to_controller);
         if !is_forbidden && (people_decide || needs_no_consent) {

@@ -5,6 +5,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::build_gap::{BuildGap, GapCause};
 use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::{Certainty, Class};
+use countersign_manifest::document::json::text;
 use countersign_risk::objects::assessment::{
     Assessment, ChangeView, Reason, UNKNOWN_CONTENTS_RULE,
 };
@@ -53,6 +54,15 @@ fn is_built(kind: &str, path: &Pointer) -> bool {
     let field = path.as_str().strip_prefix("/spec/").and_then(|rest| rest.split('/').next());
     let fields = BUILT_FIELDS.iter().filter(|(name, _)| *name == kind);
     fields.flat_map(|(_, fields)| fields.split_whitespace()).any(|built| Some(built) == field)
+}
+
+/// An application without the settings whose whole effect a build shows.
+pub fn without_built_fields(mut application: Value) -> Value {
+    let kind = text(&application, "/kind").to_owned();
+    if let Some(Value::Object(settings)) = application.get_mut("spec") {
+        settings.retain(|name, _| !is_built(&kind, &Pointer::default().join("spec").join(name)));
+    }
+    application
 }
 
 fn is_guess(rule: &Match<'_>, kind: &str) -> bool {

@@ -17,6 +17,7 @@ use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
 use countersign_risk::objects::class;
 use serde_json::Value;
 
+pub use self::guesses::without_built_fields;
 use self::marks::{Cause, Listed};
 
 /// Starts the placeholder for a value that only the cluster has. It is valid in names and labels.

@@ -111,7 +111,7 @@ impl Engine {
             Ok(Arc::new(Deployment { nodes, cluster_names, tree, entry, is_root_switched }))
         };
         for _ in 0..MAX_PASSES {
-            let Some(mut nodes) = context.pass(None) else { break };
+            let Some(mut nodes) = context.pass() else { break };
             if context.finish_pass() {
                 nodes.iter_mut().for_each(|node| self.bind_gaps(node, local));
                 self.assign_failed_downloads(entry, &nodes);
@@ -141,9 +141,18 @@ impl Context<'_> {
         Application::in_own_cluster(Kind::EntryPoint, object, None)
     }
 
-    /// Builds all applications, level by level; `None` if there are too many. A `manager` takes the
-    /// place of the entry point.
-    fn pass(&mut self, manager: Option<&Application>) -> Option<Vec<Node>> {
+    /// Builds all applications; `None` if there are too many.
+    fn pass(&mut self) -> Option<Vec<Node>> {
+        let nodes = self.walk(None)?;
+        let Some(manager) = self.installer_of_root_chart(&nodes) else { return Some(nodes) };
+        // Its values count, and not the chart's defaults, unless it is a second installation.
+        let managed = self.walk(Some(&manager))?;
+        let is_reached = managed.iter().any(|node| node.deploys(&manager));
+        Some(if is_reached { managed } else { nodes })
+    }
+
+    /// Goes level by level. A `manager` takes the place of the entry point.
+    fn walk(&mut self, manager: Option<&Application>) -> Option<Vec<Node>> {
         let (mut nodes, mut open, mut seen) = (Vec::new(), vec![self.root()], BTreeSet::new());
         let is_first_outline = self.outline.is_some_and(|outline| outline.demand.is_empty());
         let threads = if is_first_outline { PARALLEL_DOWNLOADS } else { 1 };
@@ -162,14 +171,7 @@ impl Context<'_> {
                 self.build(one)
             });
             for mut node in built {
-                let children = self.children(&mut node, nodes.len(), manager);
-                let is_unmanaged = nodes.first().is_some_and(|root: &Node| root.output.is_some());
-                if is_unmanaged
-                    && let Some(found) = children.iter().find(|one| self.installs_root_chart(one))
-                {
-                    return self.pass(Some(&Application { parent: Some(0), ..found.clone() }));
-                }
-                let children = children.into_iter();
+                let children = self.children(&mut node, nodes.len(), manager).into_iter();
                 open.extend(children.filter(|one| seen.insert((one.id(), one.spec().to_string()))));
                 nodes.push(node);
             }
@@ -234,14 +236,18 @@ impl Context<'_> {
             && one.destination == one.home
     }
 
-    /// Whether an application further down installs the chart that is the entry point. Then its values
-    /// count, and not the chart's defaults.
-    fn installs_root_chart(&self, one: &Application) -> bool {
-        self.engine.setup.reads_more
-            && one.kind == Kind::Application
-            && self.names_entry_folder(one)
-            && self.local.contains(&join(&self.folder(), "Chart.yaml"))
-            && !self.build(one).inputs.paths.is_empty()
+    /// The application further down that installs the chart which is the entry point.
+    fn installer_of_root_chart(&self, nodes: &[Node]) -> Option<Application> {
+        let is_chart = self.local.contains(&join(&self.folder(), "Chart.yaml"));
+        if !self.engine.setup.reads_more || !is_chart || nodes.first()?.output.is_none() {
+            return None;
+        }
+        let installer = nodes.iter().find(|node| {
+            node.application.kind == Kind::Application
+                && self.names_entry_folder(&node.application)
+                && !node.inputs.paths.is_empty()
+        })?;
+        Some(Application { parent: Some(0), ..installer.application.clone() })
     }
 
     /// Whether this application deploys the entry point's folder, including itself.

@@ -9,6 +9,13 @@ use super::inputs::Inputs;
 use super::tree::{Blob, Files, Tree, join};
 use crate::discovery::repository::ancestors_and_root;
 
+/// Ends the reason of the gap for such a file.
+const IS_ENCRYPTED: &str = " is encrypted by git-crypt";
+
+pub(super) fn is_cause_of(gap: &Failure) -> bool {
+    gap.reason.ends_with(IS_ENCRYPTED)
+}
+
 impl Engine {
     /// Finds and records a file that a renderer can read.
     pub(super) fn plain_file(&self, tree: &Tree, path: &str, inputs: &mut Inputs) -> Built<Blob> {
@@ -40,7 +47,7 @@ impl Engine {
             && self.may_be_encrypted(tree, path)
             && self.bytes(blob)?.starts_with(GIT_CRYPT_HEADER);
         if is_encrypted {
-            return Err(Failure::external(format!("{path} is encrypted by git-crypt")));
+            return Err(Failure::external(format!("{path}{IS_ENCRYPTED}")));
         }
         Ok(())
     }

@@ -277,7 +277,7 @@ impl Node {
     }
 
     /// Whether an application's object is among its objects.
-    fn deploys(&self, child: &Application) -> bool {
+    pub(super) fn deploys(&self, child: &Application) -> bool {
         let (name, default) = (child.name(), self.application.default_namespace());
         self.output.iter().flat_map(|output| &output.controls).any(|object| {
             object.text("metadata/name") == name

@@ -12,10 +12,11 @@ use std::sync::Arc;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{
-    ApplyError, ApplyErrorCause, ComparedSecret, Effect, PlanWarning,
+    ApplyError, ApplyErrorCause, Change, ComparedSecret, Effect, PlanWarning,
 };
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::hook;
+use countersign_plan::built::marks::Cause;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::Difference;
 use countersign_project::workflow_error::WorkflowError;
@@ -86,8 +87,11 @@ pub struct Origin {
 
 impl Origin {
     /// Whether the old object is deleted before the new one comes, so that no field of it is immutable.
-    pub fn recreates(&self, object: &Value) -> bool {
-        hook::is_made_anew(object)
+    pub fn recreates(&self, change: &Change) -> bool {
+        let object = &*change.after;
+        let cause = Cause::of(&change.before);
+        matches!(cause, Some(Cause::Reinstalled | Cause::ChartRenamed | Cause::OtherCluster))
+            || hook::is_made_anew(object)
             || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
             || forces_replacement(object)
             || self.report.forced.contains(&path_of(object))

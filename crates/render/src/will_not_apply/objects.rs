@@ -111,7 +111,7 @@ impl Examiner<'_> {
                 self.warn(object, "is shown under a placeholder", vec![missing_name()]);
             }
         }
-        if replace == Consent::Refused && form != Form::Patch && !self.origin.recreates(object) {
+        if replace == Consent::Refused && form != Form::Patch && !self.origin.recreates(change) {
             let changed = change.replace_paths.iter().filter(|path| is_known_at(object, path));
             let changed = changed.filter(|path| !self.origin.never_updates(object, path));
             refusals.extend(changed.map(|path| immutable_field(path, &change.before)));

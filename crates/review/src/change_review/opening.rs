@@ -177,7 +177,7 @@ pub(super) fn replaced_value(edits: &[Edit]) -> Option<Line> {
         return None;
     }
     let [name, old, new] = &first;
-    let owners = BTreeSet::from_iter(edits.iter().map(|edit| owner_of_version(name, edit)));
+    let owners = BTreeSet::from_iter(edits.iter().map(|edit| owner_of_version(name, new, edit)));
     let what = match Vec::from_iter(owners).as_slice() {
         [Some((noun, owner))] => vec![Span::text(*noun), Span::name(*owner)],
         _ => vec![Span::name(short_label(name)?)],
@@ -190,13 +190,18 @@ pub(super) fn replaced_value(edits: &[Edit]) -> Option<Line> {
 }
 
 /// The image or chart that a field above a replaced `tag` or `version` names.
-fn owner_of_version<'e>(key: &str, edit: &'e Edit) -> Option<(&'static str, &'e str)> {
+fn owner_of_version<'e>(
+    key: &str,
+    version: &str,
+    edit: &'e Edit,
+) -> Option<(&'static str, &'e str)> {
     let file_name = split(&edit.path).1;
     let lists_charts = file_name == "Chart.yaml" || is_kustomization_name(file_name);
     let (noun, naming_key) = match key {
         "tag" => ("image ", "repository: "),
         "newTag" => ("image ", "name: "),
-        "version" if lists_charts => ("chart ", "name: "),
+        // The target of a patch has a name and a version too, such as `v1`.
+        "version" if lists_charts && version.contains('.') => ("chart ", "name: "),
         "version" | "targetRevision" => ("chart ", "chart: "),
         _ => return None,
     };

@@ -169,3 +169,33 @@ fn policies_of_one_plan_are_compared_together() {
     table.row("limits its pods anew", &edited, "O~", "exposure");
     table.end();
 }
+
+#[test]
+fn another_part_is_no_outage_if_its_pods_were_limited() {
+    let part = |app: &str, peer: &str| json!({"endpointSelector": {"matchLabels": {"app": app}}, "egress": [{"toEntities": [peer]}]});
+    let mut old = policy("x", json!({}));
+    old["specs"] = json!([part("web", "host")]);
+    let mut table = Table::default();
+    for (app, class) in [("web", "M~"), ("db", "O~")] {
+        let parts = json!([part("web", "host"), part(app, "kube-apiserver")]);
+        table.row(app, &folder([old.clone()]).update(NAME, "/specs", parts), class, ".");
+    }
+    table.end();
+}
+
+#[test]
+fn only_a_valid_policy_for_the_same_pods_makes_up_for_another() {
+    const OTHER: &str = "cilium.io/CiliumNetworkPolicy/shop/y";
+    let from = |app: &str, peer: &str| json!({"endpointSelector": {"matchLabels": {"app": app}}, "ingress": [{"fromEntities": [peer]}]});
+    let mut table = Table::default();
+    let moved = folder([policy("x", from("web", "host")), policy("y", from("web", "world"))])
+        .update(NAME, "/spec", from("db", "world"))
+        .update(OTHER, "/spec/description", json!("Public"));
+    table.row("for other pods", &moved, "O~", "exposure");
+
+    let mut invalid = policy("y", json!({}));
+    invalid["specs"] = json!([from("web", "host"), {"description": "to do"}]);
+    let replaced = folder([policy("x", from("web", "host"))]).delete(NAME).create(invalid);
+    table.row("invalid", &replaced, "O~", "exposure");
+    table.end();
+}

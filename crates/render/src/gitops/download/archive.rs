@@ -9,6 +9,7 @@ use flate2::read::GzDecoder;
 use crate::gitops::tree::{Blob, Files};
 
 const GZIP_START: [u8; 2] = [0x1f, 0x8b];
+const LFS_POINTER_START: &[u8] = b"version https://git-lfs.";
 
 /// What an archive has, by path.
 #[derive(Default)]
@@ -33,6 +34,9 @@ pub(in crate::gitops) fn unpack(bytes: &[u8], limit: u64) -> Result<Files, Strin
 
 /// Reads a `.tar.gz` or a `.tar` of at most `limit` bytes.
 pub(super) fn read(bytes: &[u8], limit: u64) -> Result<Content, String> {
+    if bytes.starts_with(LFS_POINTER_START) {
+        return Err("Git has only a pointer of Git LFS, whose files are not fetched".to_owned());
+    }
     let tar: Box<dyn Read> = if bytes.starts_with(&GZIP_START) {
         Box::new(GzDecoder::new(bytes))
     } else {

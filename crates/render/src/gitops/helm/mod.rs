@@ -25,6 +25,7 @@ use countersign_project::config::HelmOptions;
 pub(super) use self::ignored_values::SharedValues;
 use super::engine::Engine;
 use super::failure::{Blame, Built, Failure};
+use super::git_crypt;
 use super::inputs::Inputs;
 use super::output::{Output, parse_documents};
 use super::program::{Invocation, Tool};
@@ -182,7 +183,10 @@ impl Engine {
             // It may use the helpers of a missing library, and those may read any of its files.
             Err(failure) if chart.is_partial => {
                 inputs.charts_without_files.clear();
-                let gap = Failure::external("the chart does not render without its dependencies");
+                let is_encrypted = inputs.gaps.iter().any(git_crypt::is_cause_of);
+                let missing = if is_encrypted { "encrypted templates" } else { "dependencies" };
+                let gap =
+                    Failure::external(format!("the chart does not render without its {missing}"));
                 return Err(gap.because(failure.detail));
             }
             Err(failure) if self.names_unknown_api(&failure, chart, release)? => {

@@ -74,7 +74,7 @@ impl Layout {
         for path in beside {
             let name = split(path).1.to_lowercase();
             let stem = name.split('.').next().unwrap_or_default();
-            let is_kind = |part: Option<&str>| part.is_some_and(builtin_kinds::is_lower_case_kind);
+            let is_kind = |part: Option<&str>| part.is_some_and(builtin_kinds::is_kind_in_any_case);
             first += usize::from(is_kind(stem.split('-').next()));
             last += usize::from(is_kind(stem.rsplit('-').next()) && stem.contains('-'));
         }

@@ -109,7 +109,7 @@ fn check_fail_closed(
         let says = "the objects that it matches cannot be written while its webhook is down";
         out.add(DISRUPTIVE, POSSIBLE, "webhook.closed", says);
     } else {
-        let says = "all writes that it matches fail while its webhook is down, even those that would repair it";
+        let says = "all writes that it matches fail while its webhook is down, which can keep pods from starting";
         out.add(OUTAGE, POSSIBLE, "webhook.closed", says);
     }
 }

@@ -23,11 +23,12 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         }
     }
     // The rule file cannot see that another part or policy limited those pods before.
-    const ADDED: &str = "cilium.direction-added";
-    let adds_no_limit =
-        Direction::BOTH.into_iter().all(|direction| new.is_limited_on_both(direction));
-    if adds_no_limit && !context.case.rules.is_own(ADDED) {
-        out.lower(&[ADDED], MUTATING, "its pods were limited in this direction before");
+    let adds_no_limit = cilium::compares_selectors(context.case)
+        && Direction::BOTH.into_iter().all(|direction| new.is_limited_on_both(direction));
+    if adds_no_limit {
+        let mut rules = vec!["cilium.direction-added", "cilium.selector-changed"];
+        rules.retain(|rule| !context.case.rules.is_own(rule));
+        out.lower(&rules, MUTATING, "its pods were limited before");
     }
 }
 

@@ -32,7 +32,12 @@ fn check_contents(context: &RuleContext<'_>, out: &mut Findings) {
         out.add(OUTAGE, POSSIBLE, "namespace.leases", "nodes may count as lost");
     }
     let Some(fact) = context.contents(name) else {
-        out.add(DATA_LOSS, UNKNOWN, rule, "deletes everything in it, which could not be read");
+        out.add(
+            DATA_LOSS,
+            UNKNOWN,
+            rule,
+            "deletes everything in it, and the plan does not list what that is",
+        );
         return;
     };
     for case in &fact.cases {

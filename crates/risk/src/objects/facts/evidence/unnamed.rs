@@ -1,5 +1,6 @@
 //! Evidence that a deleted object, which acts only where it is named, is no longer named.
 
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::walk;
 use serde_json::Value;
@@ -141,10 +142,15 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     if others().any(|node| node.after.is_some_and(is_naming)) {
         return None;
     }
-    // A deleted workload shows whom an object served just as well as one that stops naming it.
+    let secrets = written_secrets(graph, gone, Side::Before);
+    // A deleted user shows whom an object served just as well as one that stops naming it.
     let former_user = others().find(|node| {
         if node.after.is_some() {
             return node.before.is_some_and(is_naming);
+        }
+        let is_neighbor = node.id.namespace == gone.id.namespace;
+        if is_neighbor && node.before.is_some_and(|old| reads_secret(old, &secrets)) {
+            return true;
         }
         let mut links = node.before.into_iter().flat_map(|old| references::extract(node.id, old));
         node.workload.is_some()
@@ -170,6 +176,17 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
         None => return unread_secret(graph, gone, &namesakes),
     };
     Some(Evidence::Unnamed.edge(gone.id, witness.id))
+}
+
+/// Whether a field of the `spec`, such as `existingSecret` or `tokenSecretRef`, names one of the Secrets.
+fn reads_secret(object: &Value, secrets: &[ResourceId]) -> bool {
+    let mut fields =
+        object.get("spec").into_iter().flat_map(walk).flat_map(|part| members(part, ""));
+    fields.any(|(field, value)| {
+        let name = value.get("name").unwrap_or(value);
+        field.to_ascii_lowercase().contains("secret")
+            && secrets.iter().any(|secret| *name == *secret.name)
+    })
 }
 
 /// Whether a text has a name as a whole: `shop/db` has `db`, and `db-old` does not.

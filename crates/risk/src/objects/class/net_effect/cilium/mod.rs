@@ -17,7 +17,7 @@ use crate::objects::object_fields::{list, members};
 
 /// Of a policy that allows more combinations, only equal rules are compared, which bounds the work.
 const MAX_PERMISSIONS: usize = 2_000;
-/// A part with no other fields only allows traffic, and denies the rest.
+/// The fields of a part that has no rules which deny.
 const PLAIN_FIELDS: [&str; 7] = [
     "description",
     "egress",
@@ -73,6 +73,20 @@ impl<'p> Part<'p> {
         bodies.iter().map(move |body| Rule { subjects: self.subjects, body, direction })
     }
 
+    /// Whether Cilium refuses the whole policy because of this part.
+    fn spoils_policy(self) -> bool {
+        let mut rules = Direction::BOTH.into_iter().flat_map(|direction| self.rules(direction));
+        let is_empty = ["/ingress", "/ingressDeny", "/egress", "/egressDeny"]
+            .iter()
+            .all(|rules| list(self.body, rules).is_empty());
+        self.subjects == Subjects::Missing || is_empty || rules.any(Rule::combines_peers)
+    }
+
+    /// Whether it only allows traffic, and denies the rest.
+    fn is_plain(self) -> bool {
+        members(self.body, "").all(|(field, _)| PLAIN_FIELDS.contains(&field))
+    }
+
     /// Whether it denies the traffic that no rule allows.
     fn limits(self, direction: Direction) -> bool {
         let field = direction.field();
@@ -83,6 +97,23 @@ impl<'p> Part<'p> {
                 .any(|rules| !list(self.body, rules).is_empty()),
         }
     }
+}
+
+/// Whether the comparison of traffic tells all that an edit of the selectors does. It ignores the selector
+/// of an only part, and the rules that deny.
+pub(in crate::objects::class) fn compares_selectors(change: &ChangeView<'_>) -> bool {
+    let [old, new] = [change.before, change.after].map(parts);
+    if let ([old], [new]) = (old.as_slice(), new.as_slice()) {
+        return old.subjects == new.subjects;
+    }
+    let [old_denials, new_denials] =
+        [old, new].map(|parts| {
+            let denying = parts.into_iter().filter(|part| !part.is_plain());
+            Vec::from_iter(denying.map(|part| {
+                (part.subjects, part.body.get("ingressDeny"), part.body.get("egressDeny"))
+            }))
+        });
+    old_denials == new_denials
 }
 
 /// One side of a changed policy, to be held against the other side of the plan.
@@ -111,16 +142,19 @@ impl Surplus {
 
 impl<'p> Comparison<'p> {
     pub(in crate::objects::class) fn new(context: &RuleContext<'p>, side: Side) -> Self {
-        let mut own = parts(context.case.on(side));
+        let own = parts(context.case.on(side));
         let mut others = parts(context.case.on(side.other()));
         // The rule file reports an edited selector, so the only part is compared with itself.
-        if let ([own], [other]) = (own.as_mut_slice(), others.as_slice()) {
-            own.subjects = other.subjects;
+        if let ([own], [other]) = (own.as_slice(), others.as_mut_slice()) {
+            other.subjects = own.subjects;
         }
         let changed = context.plan().cilium_policies().0.get(context.case.id.namespace.as_str());
         for id in changed.into_iter().flatten().filter(|id| **id != context.case.id) {
-            let neighbor = context.change_for(id).map(|change| change.on(side.other()));
-            others.extend(neighbor.into_iter().flat_map(parts));
+            let Some(neighbor) = context.change_for(id) else { continue };
+            let of_neighbor = parts(neighbor.on(side.other()));
+            if !of_neighbor.iter().any(|part| part.spoils_policy()) {
+                others.extend(of_neighbor);
+            }
         }
         Self { own, others }
     }
@@ -183,9 +217,8 @@ pub(super) fn is_balanced(context: &RuleContext<'_>, absent_on: Side) -> bool {
         return false;
     }
     let comparison = Comparison::new(context, absent_on.other());
-    let mut fields = comparison.own.iter().flat_map(|part| members(part.body, ""));
     !comparison.others.is_empty()
-        && fields.all(|(field, _)| PLAIN_FIELDS.contains(&field))
+        && comparison.own.iter().all(|part| part.is_plain() && !part.spoils_policy())
         && Direction::BOTH.into_iter().all(|direction| {
             comparison.is_limited_on_both(direction) && comparison.surplus(direction).is_none()
         })
