@@ -1,4 +1,4 @@
-//! Finds the branches that applications follow, and that have had the files of the reviewed commit.
+//! Finds the branches that applications follow, and that the reviewed commit has reached.
 
 use std::collections::BTreeSet;
 
@@ -13,9 +13,10 @@ const BRANCH_FIELDS: [&str; 4] = ["branch", "ref", "revision", "targetRevision"]
 /// How far back a branch is searched.
 const MAX_COMMITS: usize = 10_000;
 
-/// Those of `origin` that have pointed at `commit`, beside the usual default branches. Uncommitted files are on none.
-pub(super) fn once_at(
+/// Those of `origin` that have `commit`, beside the usual default branches. Uncommitted files are on none.
+pub(super) fn reached_by(
     commit: &ObjectId,
+    changed: &[String],
     files: &RepositoryFiles,
     repository: &Repository,
 ) -> Vec<String> {
@@ -26,22 +27,34 @@ pub(super) fn once_at(
         return Vec::new();
     }
     // Each branch takes a walk through history, and most belong to pull requests.
-    let named = named_revisions(files);
-    branches.retain(|branch| named.contains(branch) && was_at(branch, commit, repository));
+    let named = named_revisions(files.paths(), files);
+    // A branch that has only merged the commit may have other files. That matters if the change
+    // switches an application to it or from it.
+    let may_switch = !named_revisions(changed.iter().map(String::as_str), files).is_empty();
+    branches.retain(|branch| {
+        let Some(tip) = named.get(branch).and_then(|_| tip_of(branch, repository)) else {
+            return false;
+        };
+        if may_switch {
+            let steps = repository.branch_steps(&tip, MAX_COMMITS).unwrap_or_default();
+            steps.iter().any(|step| step.id == *commit)
+        } else {
+            repository.is_ancestor(commit, &tip).unwrap_or(false)
+        }
+    });
     branches
 }
 
-/// A branch that has only merged the commit may never have had its files.
-fn was_at(branch: &str, commit: &ObjectId, repository: &Repository) -> bool {
-    let tip = repository.tracking_ref(branch).and_then(|name| repository.resolve_revision(&name));
-    let Ok(Some(tip)) = tip else { return false };
-    let steps = repository.branch_steps(&tip, MAX_COMMITS).unwrap_or_default();
-    steps.iter().any(|step| step.id == *commit)
+fn tip_of(branch: &str, repository: &Repository) -> Option<ObjectId> {
+    repository.resolve_revision(&repository.tracking_ref(branch).ok()?).ok()?
 }
 
 /// The files are not parsed, so that the values of charts and templates count too.
-fn named_revisions(files: &RepositoryFiles) -> BTreeSet<String> {
-    let manifests = Vec::from_iter(files.paths().filter(|path| is_manifest_name(path)));
+fn named_revisions<'p>(
+    paths: impl Iterator<Item = &'p str>,
+    files: &RepositoryFiles,
+) -> BTreeSet<String> {
+    let manifests = Vec::from_iter(paths.filter(|path| is_manifest_name(path)));
     files.read_ahead(manifests.iter().copied());
     let mut revisions = BTreeSet::new();
     for text in manifests.into_iter().filter_map(|path| files.text(path)) {

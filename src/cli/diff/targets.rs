@@ -316,7 +316,7 @@ impl Side {
         let mut survey = || match rules.has_typed_command() {
             true => Ok(Default::default()),
             false => {
-                let branches = followed_branches::once_at(tree, &files, repository);
+                let branches = followed_branches::reached_by(tree, changed, &files, repository);
                 survey_tree(checkout.tree(), tree, &branches, session)
             }
         };

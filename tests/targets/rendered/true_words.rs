@@ -5,6 +5,8 @@ use super::diff::{CLAIM, FLUX, with_programs, without_project};
 use super::nothing_invented::{CHART, application, review};
 use crate::team::requests::team::config_map;
 
+/// A commit that merges `HEAD`, and keeps the files from before it.
+const MERGE_OF_HEAD: &str = "$(git commit-tree -m merge -p HEAD^ -p HEAD HEAD^^{tree})";
 const SECRET_READER: &str =
     "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: all}
 rules: [{apiGroups: [''], resources: [secrets], verbs: [list]}]\n";
@@ -515,8 +517,7 @@ fn a_repair_raises_no_alarm_for_what_the_last_build_had() {
 #[test]
 fn an_application_gets_the_commits_of_the_branch_that_it_follows() {
     let root = application("path: app,\n  targetRevision: live\n  ");
-    let merge = "$(git commit-tree -m merge -p HEAD^ -p HEAD HEAD^^{tree})";
-    for (tip, is_reached) in [("HEAD", true), ("HEAD^", false), (merge, false)] {
+    for (tip, is_reached) in [("HEAD", true), ("HEAD^", false), (MERGE_OF_HEAD, true)] {
         let team = without_project(&[("root/app.yaml", &root), ("app/web.yaml", WEB)]);
         let text = team.ok(&with_programs(&format!(
             "sed -i s/web:1/web:2/ app/web.yaml; git commit -qam new
@@ -721,4 +722,15 @@ spec: {secretStoreRef: {name: vault}, dataFrom: [{extract: {key: bot}}]}\n";
         let text = review(&team, "rm app/secret.yaml app/bot.yaml");
         assert_eq!(text.contains("its Secret goes with it"), !is_reader, "{text}");
     }
+}
+
+#[test]
+fn a_switch_to_a_branch_that_only_merged_the_commit_has_an_unknown_effect() {
+    let root = application("path: app,\n  targetRevision: main\n  ");
+    let team = without_project(&[("root/app.yaml", &root), ("app/web.yaml", WEB)]);
+    let text = team.ok(&with_programs(&format!(
+        "sed -i s/main/live/ root/app.yaml; git commit -qam switch
+        git update-ref refs/remotes/origin/live {MERGE_OF_HEAD}; cs -q diff HEAD"
+    )));
+    assert!(text.contains("Not "), "{text}");
 }

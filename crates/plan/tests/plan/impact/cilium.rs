@@ -191,7 +191,7 @@ fn only_a_valid_policy_for_the_same_pods_makes_up_for_another() {
     let moved = folder([policy("x", from("web", "host")), policy("y", from("web", "world"))])
         .update(NAME, "/spec", from("db", "world"))
         .update(OTHER, "/spec/description", json!("Public"));
-    table.row("for other pods", &moved, "O~", "exposure");
+    table.mentions(&moved, "O~", "lets more traffic in");
 
     let mut invalid = policy("y", json!({}));
     invalid["specs"] = json!([from("web", "host"), {"description": "to do"}]);
