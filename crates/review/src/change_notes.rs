@@ -10,6 +10,7 @@ use countersign_manifest::document::json::list;
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::hook;
+use countersign_plan::built::marks::Cause;
 use countersign_plan::built::records::Record;
 use countersign_risk::objects::assessment::{Assessment, Reason};
 
@@ -168,7 +169,7 @@ pub(super) fn object(
         line.extend(pointers(&change.replace_paths, detail));
         line.push(Span::text(behind));
         notes.push(line);
-        if is_left_to_deployer {
+        if is_left_to_deployer && !Cause::of(&change.before).is_some_and(Cause::creates_anew) {
             notes.push(vec![Span::text(REPLACED_BY_DEPLOYER)]);
         }
     }

@@ -294,7 +294,7 @@ impl Report<'_> {
                 "To review one, run in its directory: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`, or the same with `tofu`",
             ),
             ("Not understood", list(&self.diff.not_understood()), not_understood_advice),
-            ("To review them, add", suggested_options.clone().unwrap_or_default(), ""),
+            ("To review them, try", suggested_options.clone().unwrap_or_default(), ""),
             ("Not examined", list(&self.diff.not_examined), ""),
             (not_deployed_lead, list(&self.diff.paths_in(ReadState::NotDeployed)), ""),
         ];

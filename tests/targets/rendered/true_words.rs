@@ -580,7 +580,7 @@ fn a_file_of_git_crypt_hides_only_itself() {
 
 #[test]
 fn an_unchanged_long_text_of_a_generated_config_map_is_no_change() {
-    let long = format!("[\n{}1]\n", "1,\n".repeat(100));
+    let long = format!("[\n{}1]\n", "1,\n".repeat(400));
     let team = without_project(&[
         (
             "app/kustomization.yaml",
@@ -701,7 +701,9 @@ spec: {chart: {spec: {chart: ./old, sourceRef: {kind: GitRepository, name: flux-
     ]);
     let text = review(&team, "sed -i 's|./old|./new|' cluster/release.yaml");
     assert!(text.contains("Flux uninstalls") && text.contains("selector"), "{text}");
-    assert!(!text.contains("WILL NOT APPLY") && !text.contains("refused"), "{text}");
+    for claim in ["WILL NOT APPLY", "refused", "must be deleted first"] {
+        assert!(!text.contains(claim), "{text}");
+    }
 }
 
 #[test]
@@ -733,4 +735,21 @@ fn a_switch_to_a_branch_that_only_merged_the_commit_has_an_unknown_effect() {
         git update-ref refs/remotes/origin/live {MERGE_OF_HEAD}; cs -q diff HEAD"
     )));
     assert!(text.contains("Not "), "{text}");
+}
+
+#[test]
+fn an_unused_list_of_shared_parts_is_no_cluster() {
+    let patch = r#"prune: true, patches: [{target: {kind: Kustomization},
+  patch: '[{"op": "add", "path": "/spec/targetNamespace", "value": "live"}]'}]"#;
+    let root = FLUX.replace("name: app", "name: infra").replace("./app", "./infra/staging");
+    let team = without_project(&[
+        ("clusters/staging/infra.yaml", &root.replace("prune: true", patch)),
+        ("infra/staging/kustomization.yaml", "resources: [../common/web]\n"),
+        ("infra/common/kustomization.yaml", "resources: [web]\n"),
+        ("infra/common/web/kustomization.yaml", "resources: [sync.yaml]\n"),
+        ("infra/common/web/sync.yaml", FLUX),
+        ("app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+    assert!(text.contains("Deployment live/web") && !text.contains("common"), "{text}");
 }

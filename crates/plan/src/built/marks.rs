@@ -167,6 +167,11 @@ impl Cause {
         matches!(self, Self::Unbuilt | Self::RootMissing)
     }
 
+    /// Whether the controller creates the object anew, and does not update it.
+    pub fn creates_anew(self) -> bool {
+        matches!(self, Self::Reinstalled | Self::ChartRenamed | Self::OtherCluster)
+    }
+
     pub(super) fn rule(self) -> String {
         format!("gitops.{}", self.as_str())
     }

@@ -25,6 +25,9 @@ use super::value::Fields;
 use crate::discovery::repository::ancestors_and_root;
 use crate::discovery::repository::is_name_of_archive;
 
+/// The names of directories that hold parts for clusters, and are no cluster.
+const SHARED_FOLDERS: [&str; 3] = ["base", "common", "shared"];
+
 /// An entry point, with the result of building it without downloads.
 #[derive(Debug)]
 pub struct ProposedEntryPoint {
@@ -122,6 +125,15 @@ impl Deployment {
         self.nodes.len() < other.nodes.len()
             && manifests.all(|path| path.starts_with(&directory) && is_read(path))
             && applications.iter().all(is_deployed)
+    }
+
+    /// Whether it only lists the parts in a shared directory, and the cluster `other` has them all. The
+    /// patches and variables of that cluster may give them another result.
+    fn lists_parts_of(&self, other: &Self) -> bool {
+        let deployed = BTreeSet::from_iter(other.nodes.iter().map(|node| node.application.id()));
+        SHARED_FOLDERS.contains(&split(self.entry.path.as_str()).1)
+            && self.nodes.len() < other.nodes.len()
+            && self.nodes.iter().all(|own| deployed.contains(&own.application.id()))
     }
 
     fn deploys_own_files(&self) -> bool {
@@ -267,7 +279,9 @@ impl Engine {
         let all = Vec::from_iter(chosen.iter().map(|(_, deployment, _)| Arc::clone(deployment)));
         chosen.retain(|(_, deployment, _)| {
             !all.iter().any(|other| {
-                deployment.is_copy_of(other, project) || deployment.is_part_of(other, project)
+                deployment.is_copy_of(other, project)
+                    || deployment.is_part_of(other, project)
+                    || deployment.lists_parts_of(other)
             })
         });
         for (entry, deployment, _) in chosen {

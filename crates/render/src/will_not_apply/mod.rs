@@ -89,8 +89,7 @@ impl Origin {
     /// Whether the old object is deleted before the new one comes, so that no field of it is immutable.
     pub fn recreates(&self, change: &Change) -> bool {
         let object = &*change.after;
-        let cause = Cause::of(&change.before);
-        matches!(cause, Some(Cause::Reinstalled | Cause::ChartRenamed | Cause::OtherCluster))
+        Cause::of(&change.before).is_some_and(Cause::creates_anew)
             || hook::is_made_anew(object)
             || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
             || forces_replacement(object)

@@ -15,8 +15,10 @@ use crate::span::Span;
 
 /// A schema is folded if more of its lines change.
 const MAX_SCHEMA_LINES: usize = 5;
-/// A text is folded if more of its lines change.
-const MAX_TEXT_LINES: usize = 60;
+/// A dashboard is folded if more of its lines change.
+const MAX_DASHBOARD_LINES: usize = 60;
+/// The same for other JSON, which may be the settings of a program.
+const MAX_JSON_LINES: usize = 300;
 
 pub(super) fn is_definition(change: &Change) -> bool {
     change.id.group == "apiextensions.k8s.io" && change.id.kind == "CustomResourceDefinition"
@@ -142,10 +144,15 @@ fn fold_texts(change: &Change, fields: Vec<FieldView>) -> Vec<Part> {
         let text = sides.find_map(|side| side.pointer(path.as_str())?.as_str());
         let name = path.segments().last().unwrap_or_default();
         let lines = count_lines(&fields);
-        // Any other text may be a script or a list of permissions, however long it is.
-        let is_data =
-            text.is_some() && (change.id.kind == "GrafanaDashboard" || name.ends_with(".json"));
-        if is_data && lines > MAX_TEXT_LINES {
+        let is_json = name.ends_with(".json");
+        let limit = match text {
+            Some(_) if change.id.kind == "GrafanaDashboard" => MAX_DASHBOARD_LINES,
+            Some(text) if is_json && text.contains("\"panels\"") => MAX_DASHBOARD_LINES,
+            Some(_) if is_json => MAX_JSON_LINES,
+            // Any other text may be a script or a list of permissions, however long it is.
+            Some(_) | None => usize::MAX,
+        };
+        if lines > limit {
             let size = Span::text(format!(": {lines} lines (--full shows them)"));
             parts.push(Part::Counted(vec![Span::name(name), size]));
         } else {

@@ -250,8 +250,20 @@ fn not_compared(
         1 => ", and 1 object is DANGEROUS IF NEW".to_owned(),
         count => format!(", and {count} objects are DANGEROUS IF NEW"),
     };
-    let end = Span::text(format!(". A part is not compared{danger}."));
-    [vec![Span::text(start)], places.in_sentence(&reached), vec![end]].concat()
+    // The known changes need not be where the gaps are.
+    let first_places = if compared.is_empty() { reached.clone() } else { plans_of(compared) };
+    let gap_places = match with_gaps.is_subset(&first_places) {
+        true => Line::new(),
+        false => places.in_sentence(&with_gaps),
+    };
+    [
+        vec![Span::text(start)],
+        places.in_sentence(&first_places),
+        vec![Span::text(". A part is not compared")],
+        gap_places,
+        vec![Span::text(format!("{danger}."))],
+    ]
+    .concat()
 }
 
 /// An alarm that is too long leaves more and more to the lines below: its gaps, the namespace of its

@@ -402,10 +402,13 @@ fn a_new_version_of_a_definition_is_named_without_its_schema() {
 #[test]
 fn a_long_dashboard_is_folded_and_a_script_is_not() {
     let lines: String = (0..200).map(|number| format!("line {number}\n")).collect();
-    let data = json!({"board.json": lines, "start": format!("rm -r /data\n{lines}")});
+    let board = lines.replace("line 0", "\"panels\"");
+    let settings = lines.replace("line", "setting");
+    let data = json!({"board.json": board, "settings.json": settings, "start": format!("rm -r /data\n{lines}")});
     let text =
         text_of(&[update("/ConfigMap/shop/web", json!({"data": {}}), json!({"data": data}))]);
     assert!(text.contains("board.json: 200 lines (--full shows them)"), "{text}");
+    assert!(text.contains("setting 199"), "{text}");
     assert!(text.contains("+rm -r /data") && text.matches("line 199").count() == 1, "{text}");
 }
 
