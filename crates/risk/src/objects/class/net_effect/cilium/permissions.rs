@@ -255,7 +255,7 @@ impl<'p> Peer<'p> {
         match self {
             Self::Listed("CIDR" | "CIDRSet" | "FQDNs", _) => true,
             Self::Listed("Entities", name) => name == "world-ipv4" || name == "world-ipv6",
-            _ => false,
+            Self::Any | Self::Listed(..) => false,
         }
     }
 
@@ -267,7 +267,7 @@ impl<'p> Peer<'p> {
                     |key: &str| key.contains("reserved:") || key.ends_with("policy.cluster");
                 Requirements::parse(selector).is_some_and(|labels| !labels.keys().any(may_leave))
             }
-            _ => false,
+            Self::Any | Self::Listed(..) => false,
         }
     }
 }
