@@ -95,8 +95,9 @@ deny contains object.union({"id": "stateful_removed"}, denial) if {
 has_successor(change) if {
 	change.actions == ["delete"]
 	not change.before.spec.volumeClaimTemplates
-	count(mounted_claims(change.before)) > 0
-	[change.resource.namespace, mounted_claims(change.before)] in claims_of_new_workloads
+	claims := {volume.persistentVolumeClaim.claimName | some volume in change.before.spec.template.spec.volumes}
+	count(claims) > 0
+	[change.resource.namespace, claims] in claims_of_new_workloads
 }
 
 claims_of_new_workloads contains [change.resource.namespace, mounted_claims(change.after)] if {

@@ -30,12 +30,15 @@ pub(super) fn reached_by(
     let named = named_revisions(files.paths(), files);
     // A branch that has only merged the commit may have other files. That matters if the change
     // switches an application to it or from it.
-    let may_switch = !named_revisions(changed.iter().map(String::as_str), files).is_empty();
+    let edits_revisions = !named_revisions(changed.iter().map(String::as_str), files).is_empty();
+    files.read_ahead(changed.iter().map(String::as_str));
+    let changed_texts = Vec::from_iter(changed.iter().filter_map(|path| files.text(path)));
     branches.retain(|branch| {
         let Some(tip) = named.get(branch).and_then(|_| tip_of(branch, repository)) else {
             return false;
         };
-        if may_switch {
+        // A patch or a variable has the name as the value of another field.
+        if edits_revisions || changed_texts.iter().any(|text| has_word(text, branch)) {
             let steps = repository.branch_steps(&tip, MAX_COMMITS).unwrap_or_default();
             steps.iter().any(|step| step.id == *commit)
         } else {
@@ -43,6 +46,10 @@ pub(super) fn reached_by(
         }
     });
     branches
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    text.split(|c: char| c.is_whitespace() || "\"',:=[]{}".contains(c)).any(|own| own == word)
 }
 
 fn tip_of(branch: &str, repository: &Repository) -> Option<ObjectId> {

@@ -753,3 +753,52 @@ fn an_unused_list_of_shared_parts_is_no_cluster() {
     let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
     assert!(text.contains("Deployment live/web") && !text.contains("common"), "{text}");
 }
+
+#[test]
+fn a_cluster_may_be_named_like_a_shared_directory() {
+    let of = |path: &str| FLUX.replace("./app", path);
+    let team = without_project(&[
+        ("clusters/shared/app.yaml", &of("./apps/shared")),
+        ("clusters/shared/kustomization.yaml", "resources: [app.yaml]\n"),
+        ("clusters/prod/app.yaml", &of("./apps/prod")),
+        ("clusters/prod/infra.yaml", &of("./infra").replace("name: app", "name: infra")),
+        ("apps/shared/web.yaml", WEB),
+        ("apps/prod/a.yaml", &config_map("a")),
+        ("infra/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ apps/shared/web.yaml");
+    assert!(text.contains("~ Deployment shop/web"), "{text}");
+}
+
+#[test]
+fn argo_cd_prunes_only_a_definition_that_brings_its_label() {
+    for (labels, is_pruned) in [("{}", false), ("{app.kubernetes.io/instance: app}", true)] {
+        let definition = format!(
+            "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition
+metadata: {{name: bots.bots.example, labels: {labels}}}
+spec: {{group: bots.example, scope: Namespaced, names: {{kind: Bot, plural: bots}}}}\n"
+        );
+        let team = without_project(&[
+            ("root/app.yaml", &application("path: app")),
+            ("app/bots.yaml", &definition),
+            ("app/web.yaml", WEB),
+        ]);
+        let text = review(&team, "rm app/bots.yaml");
+        assert_eq!(text.contains("DENIED"), is_pruned, "{text}");
+        assert_eq!(text.contains("does not track definitions"), !is_pruned, "{text}");
+    }
+}
+
+#[test]
+fn a_renamed_service_fails_only_the_clients_of_its_old_name() {
+    let service = "apiVersion: v1\nkind: Service\nmetadata: {name: old, namespace: shop}
+spec: {selector: {app: web}, ports: [{port: 80}]}\n";
+    for (edit, headline) in [
+        ("sed -i s/old/new/ app/service.yaml", "OUTAGE (possible):"),
+        ("sed -i 's/old/new/; s/web/db/' app/service.yaml", "OUTAGE:"),
+    ] {
+        let team = without_project(&[("app/service.yaml", service), ("app/web.yaml", WEB)]);
+        let text = review(&team, edit);
+        assert!(text.starts_with(headline), "{text}");
+    }
+}

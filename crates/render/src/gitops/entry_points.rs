@@ -131,7 +131,14 @@ impl Deployment {
     /// patches and variables of that cluster may give them another result.
     fn lists_parts_of(&self, other: &Self) -> bool {
         let deployed = BTreeSet::from_iter(other.nodes.iter().map(|node| node.application.id()));
+        let Some(root) = self.nodes.first() else { return false };
+        let is_read = |path| other.nodes.iter().any(|node| node.inputs.paths.contains(path));
+        let mut manifests = root.inputs.paths.iter().filter(|path| {
+            object::is_manifest_name(path) && !object::is_kustomization_name(split(path).1)
+        });
         SHARED_FOLDERS.contains(&split(self.entry.path.as_str()).1)
+            && manifests.clone().next().is_some()
+            && manifests.all(is_read)
             && self.nodes.len() < other.nodes.len()
             && self.nodes.iter().all(|own| deployed.contains(&own.application.id()))
     }

@@ -14,7 +14,7 @@ use super::engine::Engine;
 use super::failure::Built;
 use super::flux;
 use super::last_sync::Dropped;
-use super::prune::{is_permanent_namespace, when_dropped, when_removed};
+use super::prune::{is_permanent_namespace, is_untracked_definition, when_dropped, when_removed};
 use super::tree::locate;
 use super::value::Fields;
 
@@ -117,6 +117,9 @@ impl<'d> Transition<'d> {
     }
 
     fn fate_with_remaining_owner(&self, object: &Value, old: &Node, new: &Node) -> Fate {
+        if self.reads_more && is_untracked_definition(object, &old.application) {
+            return left_behind(old, "Argo CD does not track definitions");
+        }
         let controller = self.before.entry.controller;
         let Some(setting) = when_dropped(object, &new.application, controller) else {
             return match self.unbuilt_provider(old, new) {

@@ -38,6 +38,15 @@ pub(super) fn is_permanent_namespace(object: &Value) -> bool {
         && matches!(object.text("metadata/name"), "default" | "kube-public" | "kube-system")
 }
 
+/// Argo CD prunes what has its tracking label or annotation, and adds neither to a definition. A chart
+/// may bring the label itself. Source: `GenerateManifests` in its repo server.
+pub(super) fn is_untracked_definition(object: &Value, owner: &Application) -> bool {
+    owner.kind == Kind::Application
+        && object.group_kind() == ("apiextensions.k8s.io", "CustomResourceDefinition")
+        && object.annotation("argocd.argoproj.io/tracking-id").is_empty()
+        && !object.members("metadata/labels").iter().any(|(name, _)| name.ends_with("/instance"))
+}
+
 fn kept_by_kustomization(object: &Value) -> Option<&'static str> {
     let has = |name: &str, value| {
         has_flux_mark(object, &format!("kustomize.toolkit.fluxcd.io/{name}"), value)

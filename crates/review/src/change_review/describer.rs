@@ -107,7 +107,7 @@ impl<'d> Describer<'d> {
             }
         }
         let is_dropped_hook = item.verb == Verb::Delete
-            && item.id.kind == "Job"
+            && matches!(item.id.kind.as_str(), "ConfigMap" | "Job")
             && item.class < Class::Outage
             && hooks::runs_as_hook(self.page.plan, &change);
         if is_dropped_hook && description.risk.flags.is_empty() {

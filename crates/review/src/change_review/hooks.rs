@@ -27,8 +27,10 @@ pub(super) fn describe_dropped(change: &Change) -> &'static str {
         ["helm.sh/hook", "argocd.argoproj.io/hook"].map(|key| annotation(&change.before, key));
     if events.iter().any(|events| events.to_ascii_lowercase().contains("delete")) {
         "is a hook for the deletion of its release, and runs if that goes too"
-    } else {
+    } else if change.id.kind == "Job" {
         "is a hook, so this deletes no run of it"
+    } else {
+        "is a hook, so it is not pruned"
     }
 }
 

@@ -431,7 +431,9 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
         }
         (_, Some(_), _) => with_verb("replaces "),
         (_, None, Verb::Update) => update(object, &name).unwrap_or_else(|| with_verb("changes ")),
-        (_, None, Verb::Delete) if object.is_dropped_hook => with_verb("stops running "),
+        (_, None, Verb::Delete) if object.is_dropped_hook => {
+            with_verb(if object.id.kind == "Job" { "stops running " } else { "stops applying " })
+        }
         (_, None, Verb::Keep) => with_verb("affects "),
         (_, None, verb) => with_verb(&format!("{}s ", verb.word())),
     };

@@ -203,7 +203,14 @@ fn further_port(context: &RuleContext<'_>) -> Option<String> {
 fn check_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     let rule = "service.deleted";
     if selected_workloads(context).iter().any(|one| one.before) {
-        out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its pods");
+        let selector = context.before().pointer("/spec/selector");
+        let mut new_services = context.plan().creations("Service");
+        if new_services.any(|new| new.after.pointer("/spec/selector") == selector) {
+            let says = "clients that still use its old name no longer reach its pods";
+            out.add(OUTAGE, POSSIBLE, rule, says);
+        } else {
+            out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its pods");
+        }
     }
     if context.incoming(edge_types::SLICE).any(|edge| edge.before || edge.after) {
         out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its addresses");

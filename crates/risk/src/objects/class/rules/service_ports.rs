@@ -59,6 +59,10 @@ fn check_protocol(port: i64, old: &Value, new: &Value, out: &mut Findings) {
     if old.get("appProtocol") == new.get("appProtocol") || was == is {
         return;
     }
+    // WebSocket starts as HTTP, so a proxy sends other requests as before.
+    if is == Some("kubernetes.io/ws") && was.is_none_or(|was| was == "http") {
+        return;
+    }
     // A proxy that starts to parse what was declared to be no HTTP resets the connections.
     let is_http =
         |protocol: &str| matches!(protocol, "http" | "http2" | "grpc" | "kubernetes.io/h2c");

@@ -142,14 +142,16 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     if others().any(|node| node.after.is_some_and(is_naming)) {
         return None;
     }
-    let secrets = written_secrets(graph, gone, Side::Before);
+    let mut secrets = written_secrets(graph, gone, Side::Before);
+    secrets.retain(|_| !gone.before.is_some_and(is_advertised));
     // A deleted user shows whom an object served just as well as one that stops naming it.
     let former_user = others().find(|node| {
         if node.after.is_some() {
             return node.before.is_some_and(is_naming);
         }
         let is_neighbor = node.id.namespace == gone.id.namespace;
-        if is_neighbor && node.before.is_some_and(|old| reads_secret(old, &secrets)) {
+        let is_writer = !written_secrets(graph, node, Side::Before).is_empty();
+        if is_neighbor && !is_writer && node.before.is_some_and(|old| reads_secret(old, &secrets)) {
             return true;
         }
         let mut links = node.before.into_iter().flat_map(|old| references::extract(node.id, old));
@@ -184,7 +186,8 @@ fn reads_secret(object: &Value, secrets: &[ResourceId]) -> bool {
         object.get("spec").into_iter().flat_map(walk).flat_map(|part| members(part, ""));
     fields.any(|(field, value)| {
         let name = value.get("name").unwrap_or(value);
-        field.to_ascii_lowercase().contains("secret")
+        let field = field.to_ascii_lowercase();
+        ["secret", "secretname", "secretref", "secretkeyref"].iter().any(|end| field.ends_with(end))
             && secrets.iter().any(|secret| *name == *secret.name)
     })
 }

@@ -103,6 +103,9 @@ impl<'p> Part<'p> {
 /// of an only part, and the rules that deny.
 pub(in crate::objects::class) fn compares_selectors(change: &ChangeView<'_>) -> bool {
     let [old, new] = [change.before, change.after].map(parts);
+    if new.iter().any(|part| part.spoils_policy()) {
+        return false;
+    }
     if let ([old], [new]) = (old.as_slice(), new.as_slice()) {
         return old.subjects == new.subjects;
     }
