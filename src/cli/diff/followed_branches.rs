@@ -27,18 +27,12 @@ pub(super) fn reached_by(
         return Vec::new();
     }
     // Each branch takes a walk through history, and most belong to pull requests.
-    let named = named_revisions(files.paths(), files);
-    // A branch that has only merged the commit may have other files. That matters if the change
-    // switches an application to it or from it.
-    let edits_revisions = !named_revisions(changed.iter().map(String::as_str), files).is_empty();
-    files.read_ahead(changed.iter().map(String::as_str));
-    let changed_texts = Vec::from_iter(changed.iter().filter_map(|path| files.text(path)));
+    let named = named_revisions(files);
+    branches.retain(|branch| named.contains(branch));
     branches.retain(|branch| {
-        let Some(tip) = named.get(branch).and_then(|_| tip_of(branch, repository)) else {
-            return false;
-        };
-        // A patch or a variable has the name as the value of another field.
-        if edits_revisions || changed_texts.iter().any(|text| has_word(text, branch)) {
+        let Some(tip) = tip_of(branch, repository) else { return false };
+        // A branch that has only merged the commit may have other files.
+        if may_switch_branch(changed, branch, files) {
             let steps = repository.branch_steps(&tip, MAX_COMMITS).unwrap_or_default();
             steps.iter().any(|step| step.id == *commit)
         } else {
@@ -46,6 +40,15 @@ pub(super) fn reached_by(
         }
     });
     branches
+}
+
+/// Whether a change may point an application to a branch, or away from it.
+fn may_switch_branch(changed: &[String], branch: &str, files: &RepositoryFiles) -> bool {
+    files.read_ahead(changed.iter().map(String::as_str));
+    let mut texts = changed.iter().filter_map(|path| files.text(path));
+    // A patch or a variable has the name as the value of another field.
+    texts
+        .any(|text| has_word(&text, branch) || text.lines().any(|line| revision_in(line).is_some()))
 }
 
 fn has_word(text: &str, word: &str) -> bool {
@@ -57,11 +60,8 @@ fn tip_of(branch: &str, repository: &Repository) -> Option<ObjectId> {
 }
 
 /// The files are not parsed, so that the values of charts and templates count too.
-fn named_revisions<'p>(
-    paths: impl Iterator<Item = &'p str>,
-    files: &RepositoryFiles,
-) -> BTreeSet<String> {
-    let manifests = Vec::from_iter(paths.filter(|path| is_manifest_name(path)));
+fn named_revisions(files: &RepositoryFiles) -> BTreeSet<String> {
+    let manifests = Vec::from_iter(files.paths().filter(|path| is_manifest_name(path)));
     files.read_ahead(manifests.iter().copied());
     let mut revisions = BTreeSet::new();
     for text in manifests.into_iter().filter_map(|path| files.text(path)) {
