@@ -25,6 +25,8 @@ mod overlays;
 mod previews;
 mod random_values;
 mod review_rules;
+mod reached_clusters;
+mod repaired_builds;
 mod true_words;
 mod warnings;
 mod whole_story;

@@ -10,10 +10,9 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::edits::Edit;
 use super::headline_gaps::{gap_sentence, unrendered_edits, unrendered_environments, without_rows};
+use super::new_versions::{chart_upgrade, new_images, shared_value};
 use super::object::{ObjectChange, Restart};
-use super::opening::{
-    Opening, about_one, chart_upgrade, danger, new_images, plans_where, shared_value,
-};
+use super::opening::{Opening, about_one, danger, plans_where};
 use super::places::{Placed, Places, PlanSet};
 use super::plan_changes::PlanChanges;
 use super::releases::{release_label, release_name};

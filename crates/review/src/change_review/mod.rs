@@ -20,6 +20,7 @@ mod image_items;
 mod markdown;
 mod moved_lines;
 mod new_object;
+mod new_versions;
 mod noise;
 mod object;
 mod opening;
