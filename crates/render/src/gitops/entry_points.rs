@@ -130,14 +130,14 @@ impl Deployment {
     /// Whether it only lists the parts in a shared directory, and the cluster `other` has them all. The
     /// patches and variables of that cluster may give them another result.
     fn lists_parts_of(&self, other: &Self) -> bool {
+        let is_shared = SHARED_FOLDERS.contains(&split(self.entry.path.as_str()).1);
+        let Some(root) = self.nodes.first().filter(|_| is_shared) else { return false };
         let deployed = BTreeSet::from_iter(other.nodes.iter().map(|node| node.application.id()));
-        let Some(root) = self.nodes.first() else { return false };
         let is_read = |path| other.nodes.iter().any(|node| node.inputs.paths.contains(path));
         let mut manifests = root.inputs.paths.iter().filter(|path| {
             object::is_manifest_name(path) && !object::is_kustomization_name(split(path).1)
         });
-        SHARED_FOLDERS.contains(&split(self.entry.path.as_str()).1)
-            && manifests.clone().next().is_some()
+        manifests.clone().next().is_some()
             && manifests.all(is_read)
             && self.nodes.len() < other.nodes.len()
             && self.nodes.iter().all(|own| deployed.contains(&own.application.id()))

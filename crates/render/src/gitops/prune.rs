@@ -38,11 +38,15 @@ pub(super) fn is_permanent_namespace(object: &Value) -> bool {
         && matches!(object.text("metadata/name"), "default" | "kube-public" | "kube-system")
 }
 
+fn is_definition(object: &Value) -> bool {
+    object.group_kind() == ("apiextensions.k8s.io", "CustomResourceDefinition")
+}
+
 /// Argo CD prunes what has its tracking label or annotation, and adds neither to a definition. A chart
 /// may bring the label itself. Source: `GenerateManifests` in its repo server.
 pub(super) fn is_untracked_definition(object: &Value, owner: &Application) -> bool {
     owner.kind == Kind::Application
-        && object.group_kind() == ("apiextensions.k8s.io", "CustomResourceDefinition")
+        && is_definition(object)
         && object.annotation("argocd.argoproj.io/tracking-id").is_empty()
         && !object.members("metadata/labels").iter().any(|(name, _)| name.ends_with("/instance"))
 }
@@ -170,13 +174,11 @@ pub(super) fn when_removed(object: &Value, owner: &Application) -> Option<&'stat
         Kind::HelmRelease => first(&[kept_by_helm(object), suspended]),
         Kind::Application => {
             let finalizers = owner.object.texts("metadata/finalizers");
-            let is_definition =
-                object.group_kind() == ("apiextensions.k8s.io", "CustomResourceDefinition");
             first(&[
                 (own_sync_option(object, "Delete=") == Some("false"), "it has `Delete=false`"),
                 kept_by_helm(object),
                 (!finalizers.iter().any(|one| one.starts_with(FINALIZER)), "it has no finalizer"),
-                (is_definition, "Argo CD keeps definitions when an Application is deleted"),
+                (is_definition(object), "Argo CD keeps definitions when an Application is deleted"),
                 (
                     is_off_by_default(object, owner, "Delete="),
                     "`syncOptions` has `Delete=false`, which counts only from Argo CD 3.4",

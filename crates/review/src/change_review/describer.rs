@@ -17,8 +17,7 @@ use super::{ChangeContext, bulk, edits, hooks, new_object, variables};
 use crate::change::ChangeItem;
 use crate::field_change::{FieldView, changed_fields};
 use crate::masking::PageMasker;
-use crate::span::short_id;
-use crate::span::{Line, MAX_NAMES, Span, comma_list};
+use crate::span::{Line, MAX_NAMES, Span, comma_list, short_id};
 use crate::verb::Verb;
 use crate::{Detail, DraftOf, Page, built, change_notes, source_diffs};
 

@@ -236,10 +236,9 @@ fn not_compared(
     places: &Places,
 ) -> Line {
     let with_gaps = plans_where(plans, |plan| plan.lacks_old_side || plan.first_unread.is_some());
-    let reached = &with_gaps | &plans_of(compared);
     let start = if !compared.is_empty() {
         labels::count(compared.len() as u64, "known change")
-    } else if reached == plans_where(plans, |plan| repairs_build(&plan.page.plan.effect)) {
+    } else if with_gaps == plans_where(plans, |plan| repairs_build(&plan.page.plan.effect)) {
         "Repairs the build".to_owned()
     } else {
         "Effect unknown".to_owned()
@@ -250,7 +249,7 @@ fn not_compared(
         count => format!(", and {count} objects are DANGEROUS IF NEW"),
     };
     // The known changes need not be where the gaps are.
-    let first_places = if compared.is_empty() { reached.clone() } else { plans_of(compared) };
+    let first_places = if compared.is_empty() { with_gaps.clone() } else { plans_of(compared) };
     let gap_places = match with_gaps.is_subset(&first_places) {
         true => Line::new(),
         false => places.in_sentence(&with_gaps),

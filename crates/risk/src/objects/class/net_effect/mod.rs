@@ -10,11 +10,12 @@ mod renamed_access;
 pub(super) mod routes;
 pub(super) mod successors;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Edge, Facts};
+use serde_json::Value;
 
 use self::cilium::CiliumPolicies;
 use self::grants::Grants;
@@ -43,6 +44,7 @@ pub(crate) struct NetEffect<'a> {
     routes: OnceLock<Routes>,
     network_policies: OnceLock<NetworkPolicies>,
     cilium_policies: OnceLock<CiliumPolicies>,
+    new_service_selectors: OnceLock<BTreeSet<Option<String>>>,
     renamed_access: OnceLock<RenamedAccess>,
 }
 
@@ -59,6 +61,7 @@ impl<'a> NetEffect<'a> {
             routes: OnceLock::new(),
             network_policies: OnceLock::new(),
             cilium_policies: OnceLock::new(),
+            new_service_selectors: OnceLock::new(),
             renamed_access: OnceLock::new(),
         }
     }
@@ -97,6 +100,13 @@ impl<'a> NetEffect<'a> {
 
     fn cilium_policies(&self) -> &CiliumPolicies {
         self.cilium_policies.get_or_init(|| CiliumPolicies::new(self.cases))
+    }
+
+    /// Whether a new Service has the selector of this one.
+    pub(super) fn has_new_service_like(&self, service: &Value) -> bool {
+        let selector = |service: &Value| service.pointer("/spec/selector").map(Value::to_string);
+        let of_new = || self.creations("Service").map(|new| selector(new.after)).collect();
+        self.new_service_selectors.get_or_init(of_new).contains(&selector(service))
     }
 
     fn renamed_access(&self) -> &RenamedAccess {

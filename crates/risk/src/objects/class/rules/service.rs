@@ -203,9 +203,7 @@ fn further_port(context: &RuleContext<'_>) -> Option<String> {
 fn check_deletion(context: &RuleContext<'_>, out: &mut Findings) {
     let rule = "service.deleted";
     if selected_workloads(context).iter().any(|one| one.before) {
-        let selector = context.before().pointer("/spec/selector");
-        let mut new_services = context.plan().creations("Service");
-        if new_services.any(|new| new.after.pointer("/spec/selector") == selector) {
+        if context.plan().has_new_service_like(context.before()) {
             let says = "clients that still use its old name no longer reach its pods";
             out.add(OUTAGE, POSSIBLE, rule, says);
         } else {

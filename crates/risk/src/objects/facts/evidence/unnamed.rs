@@ -149,9 +149,11 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
         if node.after.is_some() {
             return node.before.is_some_and(is_naming);
         }
-        let is_neighbor = node.id.namespace == gone.id.namespace;
-        let is_writer = !written_secrets(graph, node, Side::Before).is_empty();
-        if is_neighbor && !is_writer && node.before.is_some_and(|old| reads_secret(old, &secrets)) {
+        // What writes a Secret may name it too.
+        if node.id.namespace == gone.id.namespace
+            && node.before.is_some_and(|old| reads_secret(old, &secrets))
+            && written_secrets(graph, node, Side::Before).is_empty()
+        {
             return true;
         }
         let mut links = node.before.into_iter().flat_map(|old| references::extract(node.id, old));

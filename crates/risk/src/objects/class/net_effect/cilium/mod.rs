@@ -15,7 +15,7 @@ use crate::objects::class::rule_context::RuleContext;
 use crate::objects::facts::Side;
 use crate::objects::object_fields::{list, members};
 
-/// Of a policy that allows more combinations, only equal rules are compared, which bounds the work.
+/// Further combinations of a peer and a port count as differences, which bounds the work.
 const MAX_PERMISSIONS: usize = 2_000;
 /// The fields of a part that has no rules which deny.
 const PLAIN_FIELDS: [&str; 7] = [
