@@ -121,17 +121,20 @@ pub fn walk_mut(value: &mut Value, mut edit: impl FnMut(&mut Value)) {
     }
 }
 
-/// A copy of a value without some of its fields. An item of a list becomes null, so that the others
-/// keep their positions.
+/// A copy of a value without some of its fields. They go one after another, as in a JSON patch.
 pub fn without(value: &Value, fields: &[Pointer]) -> Value {
     let mut rest = value.clone();
     for field in fields {
         let parent =
             field.as_str().rsplit_once('/').and_then(|(parent, _)| rest.pointer_mut(parent));
-        if let (Some(Value::Object(members)), Some(name)) = (parent, field.segments().last()) {
-            members.remove(&name);
-        } else if let Some(item) = rest.pointer_mut(field.as_str()) {
-            item.take();
+        match (parent, field.segments().last()) {
+            (Some(Value::Object(members)), Some(name)) => _ = members.remove(&name),
+            (Some(Value::Array(items)), Some(index)) => {
+                if let Some(index) = index.parse().ok().filter(|index| *index < items.len()) {
+                    items.remove(index);
+                }
+            }
+            _ => {}
         }
     }
     rest
@@ -213,5 +216,12 @@ mod tests {
         ] {
             assert_eq!(at(&value, pointer), value.pointer(pointer), "{pointer}");
         }
+    }
+
+    #[test]
+    fn a_removed_item_leaves_no_hole() {
+        let fields = ["/args/1", "/args/5", "/name"].map(|field| field.parse().unwrap());
+        let value = serde_json::json!({"args": ["a", "b"], "name": "web"});
+        assert_eq!(super::without(&value, &fields), serde_json::json!({"args": ["a"]}));
     }
 }
