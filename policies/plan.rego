@@ -132,9 +132,13 @@ warn contains object.union(finding, {"id": "will_not_apply"}) if {
 
 apply_errors contains {"change": error.change, "msg": msg} if {
 	some error in input.effect.willNotApply
-	parts := [error.subject, "will not apply", place(error), error.message]
+	parts := [error.subject, outcome(error), place(error), error.message]
 	msg := concat(": ", [part | some part in parts; part != ""])
 }
+
+outcome(error) := "is invalid" if {
+	contains(error.message, "unknown field, which Argo CD drops")
+} else := "will not apply"
 
 place(error) := sprintf("%s:%d", [error.file, error.line]) if error.line > 0
 

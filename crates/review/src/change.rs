@@ -120,7 +120,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     });
     let denials = verdict.into_iter().flat_map(|verdict| &verdict.deny);
     let denied: BTreeSet<&str> = denials.map(|finding| finding.change.as_str()).collect();
-    let refusals = effect.will_not_apply.iter().filter(|error| !error.is_in_embedded_file());
+    let refusals = effect.will_not_apply.iter().filter(|error| error.is_refusal());
     let refused: BTreeSet<&str> = refusals.map(|error| error.change.as_str()).collect();
     let operations = plan.proposal.operations.iter();
     let given: BTreeMap<&Label, &str> =

@@ -206,7 +206,7 @@ fn no_restart_is_promised_beside_a_refused_object() {
         ("app/a.yaml", &config_map("a")),
         ("app/web.yaml", WEB),
     ]);
-    let text = review(&team, "sed -i s/1.0/1.1/ app/web.yaml; echo 'dta: {}' >>app/a.yaml");
+    let text = review(&team, "sed -i s/1.0/1.1/ app/web.yaml; echo 'immutable: 1' >>app/a.yaml");
     let headline = text.lines().next().unwrap();
     assert!(headline.starts_with("WILL NOT APPLY") && !headline.contains("restart"), "{text}");
     assert!(text.contains("An error can keep Flux or Argo CD from applying"), "{text}");

@@ -7,6 +7,7 @@ mod as_api_server;
 mod charts;
 mod clusters;
 mod commands;
+mod controllers;
 mod diff;
 mod doubts;
 mod every_edit;

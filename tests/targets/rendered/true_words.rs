@@ -1,62 +1,9 @@
 //! A row or a headline claims no more than the files show.
 
 use super::WEB;
-use super::diff::{CLAIM, FLUX, with_programs, without_project};
+use super::diff::{CLAIM, FLUX, without_project};
 use super::nothing_invented::{CHART, application, review};
 use crate::team::requests::team::config_map;
-
-#[test]
-fn an_edit_that_argo_cd_ignores_is_only_a_possible_outage() {
-    for (rule, is_ignored) in [
-        ("group: apps, kind: Deployment", true),
-        ("group: '*', kind: '*', name: web", true),
-        ("kind: Deployment", false),
-        ("group: apps, kind: Deployment, namespace: other", false),
-    ] {
-        let ignoring =
-            format!("spec: {{ignoreDifferences: [{{{rule}, jsonPointers: [/spec/replicas]}}], ");
-        let root = application("path: app").replace("spec: {", &ignoring);
-        let team = without_project(&[("root/app.yaml", &root), ("app/web.yaml", WEB)]);
-        let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' app/web.yaml");
-        assert_eq!(text.starts_with("OUTAGE (possible)"), is_ignored, "{rule}: {text}");
-        assert_eq!(text.contains("only in a later sync"), is_ignored, "{rule}: {text}");
-        // Another object or field starts a sync.
-        team.write("app/a.yaml", &config_map("a"));
-        for edit in ["true", "rm app/a.yaml; sed -i s/web:1/web:2/ app/web.yaml"] {
-            let text = review(&team, edit);
-            assert!(text.starts_with("OUTAGE:"), "{rule}: {text}");
-        }
-    }
-}
-
-#[test]
-fn an_ignored_field_softens_only_its_own_alarm_and_is_not_refused() {
-    let ignoring = "spec: {syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}, \
-        ignoreDifferences: [{group: '*', kind: '*', jsonPointers: [/metadata/labels], \
-        jqPathExpressions: [.spec.replicas, .spec.storageClassName]}], ";
-    let root = application("path: app").replace("spec: {", ignoring);
-    let claim = CLAIM.replace("spec: {", "spec: {storageClassName: slow, ");
-    let team = without_project(&[
-        ("root/app.yaml", &root),
-        ("app/web.yaml", WEB),
-        ("app/claim.yaml", &claim),
-    ]);
-    for (edits, start) in [
-        ("-e 's/replicas: 2/replicas: 0/' -e s/web:1/web:2/", "OUTAGE (possible)"),
-        ("-e s/slow/fast/ -e s/1Gi/2Gi/", "DATA-LOSS (possible): changes"),
-        ("-e s/slow/fast/ -e s/WriteOnce/WriteMany/", "WILL NOT APPLY"),
-    ] {
-        let text = review(&team, &format!("git checkout -q .; sed -i {edits} app/*"));
-        assert!(text.starts_with(start) && text.contains("is not updated by Argo CD"), "{text}");
-        assert!(!text.contains("storageClassName: is immutable"), "{text}");
-    }
-    team.ok("git checkout -q .; sed -i 's|/metadata/labels|/spec/template/spec/containers/0/image|' root/app.yaml; git commit -qam image");
-    let text = review(
-        &team,
-        "sed -i -e s/web:1/web:2/ -e 's/replicas: 2/replicas: 2\\n  minReadySeconds: 5/' app/web.yaml",
-    );
-    assert!(text.contains("image is not updated") && !text.contains("restart"), "{text}");
-}
 
 #[test]
 fn a_cluster_that_follows_a_tag_is_said_to() {
@@ -226,56 +173,6 @@ fn a_switch_that_changes_nothing_is_shown_beside_an_edit_with_the_same_word() {
     let edit = "printf 'secret:\\n  create: true\\n' >>chart/values.yaml; sed -i s/one/secret/ chart/templates/a.yaml";
     let text = review(&team, edit);
     assert!(text.contains("+  create: true"), "{text}");
-}
-
-#[test]
-fn an_object_that_flux_only_creates_is_not_restarted() {
-    for (value, is_updated) in [("IfNotPresent", false), ("ignore", false), ("Merge", true)] {
-        let labels =
-            format!("namespace: shop, labels: {{kustomize.toolkit.fluxcd.io/ssa: {value}}}");
-        let web = WEB.replace("namespace: shop", &labels);
-        let team = without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", &web)]);
-        let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
-        assert_eq!(text.contains("restarts"), is_updated, "{text}");
-        assert_eq!(text.contains("Flux does not update it"), !is_updated, "{text}");
-        let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' app/web.yaml");
-        assert_eq!(text.starts_with("OUTAGE (possible)"), !is_updated, "{text}");
-    }
-}
-
-#[test]
-fn helm_updates_an_object_whatever_it_says_to_kustomizations() {
-    let labels = "namespace: shop, labels: {kustomize.toolkit.fluxcd.io/ssa: Ignore}";
-    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: flux-system}\n\
-        spec: {chart: {spec: {chart: web, sourceRef: {kind: GitRepository, name: flux-system}}}}\n";
-    let team = without_project(&[
-        ("cluster/app.yaml", FLUX),
-        ("app/release.yaml", release),
-        ("web/Chart.yaml", CHART),
-        ("web/templates/web.yaml", &WEB.replace("namespace: shop", labels)),
-    ]);
-    let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' web/templates/web.yaml");
-    assert!(text.starts_with("OUTAGE:") && !text.contains("does not update"), "{text}");
-}
-
-#[test]
-fn an_expression_that_flux_cannot_substitute_breaks_the_build() {
-    let root = FLUX.replace("spec: {", "spec: {postBuild: {substitute: {A: a}}, ");
-    let team = without_project(&[("cluster/app.yaml", &root), ("app/a.yaml", &config_map("a"))]);
-    team.write("app/a.yaml", &config_map("a").replace("one", "'${LIST[0]}'"));
-    team.says(&with_programs("cs -q diff"), 1, "BROKEN");
-    let text = review(&team, "sed -i 's/[$]/$$/' app/a.yaml");
-    assert!(text.contains("${LIST[0]}") && text.contains("Policies pass"), "{text}");
-}
-
-#[test]
-fn a_variable_that_was_unset_before_is_not_blamed_on_the_change() {
-    let root = FLUX.replace("spec: {", "spec: {postBuild: {substitute: {A: a}}, ");
-    let team = without_project(&[("cluster/app.yaml", &root), ("app/a.yaml", &config_map("a"))]);
-    let text = review(&team, "sed -i 's/one/\"one-${B}\"/' app/a.yaml");
-    assert!(text.contains("A variable is not set.\n"), "{text}");
-    let text = review(&team, "git commit -qam variable; sed -i s/one/two/ app/a.yaml");
-    assert!(text.contains("A variable is not set, as before.\n"), "{text}");
 }
 
 #[test]
@@ -467,16 +364,6 @@ fn two_roots_that_patch_one_application_are_two_clusters() {
 }
 
 #[test]
-fn a_change_of_a_suspended_application_is_said_to_wait() {
-    let suspended = FLUX.replace("prune: true", "prune: true, suspend: true");
-    let team = without_project(&[("cluster/app.yaml", &suspended), ("app/web.yaml", WEB)]);
-    let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
-    assert!(text.contains("only when it is resumed"), "{text}");
-    let text = review(&team, "sed -i 's/, suspend: true//' cluster/app.yaml");
-    assert!(!text.contains("only when it is resumed"), "{text}");
-}
-
-#[test]
 fn the_first_line_counts_deleted_claims_of_all_sizes() {
     let larger = CLAIM.replace("uploads", "videos").replace("1Gi", "9Gi");
     let team = without_project(&[
@@ -535,27 +422,6 @@ fn an_unchanged_long_text_of_a_generated_config_map_is_no_change() {
 }
 
 #[test]
-fn a_release_that_is_installed_anew_has_no_immutable_field() {
-    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}
-spec: {chart: {spec: {chart: ./old, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}}\n";
-    let chart = |name: &str| format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n");
-    let team = without_project(&[
-        ("cluster/release.yaml", release),
-        ("cluster/app.yaml", FLUX),
-        ("app/a.yaml", &config_map("a")),
-        ("old/Chart.yaml", &chart("old")),
-        ("old/templates/web.yaml", WEB),
-        ("new/Chart.yaml", &chart("new")),
-        ("new/templates/web.yaml", &WEB.replace("app: web", "app: shop")),
-    ]);
-    let text = review(&team, "sed -i 's|./old|./new|' cluster/release.yaml");
-    assert!(text.contains("Flux uninstalls") && text.contains("selector"), "{text}");
-    for claim in ["WILL NOT APPLY", "refused", "must be deleted first"] {
-        assert!(!text.contains(claim), "{text}");
-    }
-}
-
-#[test]
 fn a_secret_that_goes_with_its_only_reader_is_no_outage() {
     let secret = "apiVersion: external-secrets.io/v1\nkind: ExternalSecret\nmetadata: {name: token, namespace: shop}
 spec: {secretStoreRef: {name: vault}, dataFrom: [{extract: {key: bot}}]}\n";
@@ -572,25 +438,6 @@ spec: {secretStoreRef: {name: vault}, dataFrom: [{extract: {key: bot}}]}\n";
         ]);
         let text = review(&team, "rm app/secret.yaml app/bot.yaml");
         assert_eq!(text.contains("its Secret goes with it"), !is_reader, "{text}");
-    }
-}
-
-#[test]
-fn argo_cd_prunes_only_a_definition_that_brings_its_label() {
-    for (labels, is_pruned) in [("{}", false), ("{app.kubernetes.io/instance: app}", true)] {
-        let definition = format!(
-            "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition
-metadata: {{name: bots.bots.example, labels: {labels}}}
-spec: {{group: bots.example, scope: Namespaced, names: {{kind: Bot, plural: bots}}}}\n"
-        );
-        let team = without_project(&[
-            ("root/app.yaml", &application("path: app")),
-            ("app/bots.yaml", &definition),
-            ("app/web.yaml", WEB),
-        ]);
-        let text = review(&team, "rm app/bots.yaml");
-        assert_eq!(text.contains("DENIED"), is_pruned, "{text}");
-        assert_eq!(text.contains("does not track definitions"), !is_pruned, "{text}");
     }
 }
 

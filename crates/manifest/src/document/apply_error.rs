@@ -36,6 +36,19 @@ pub enum ApplyErrorCause {
 }
 
 impl ApplyError {
+    /// What the message says of an unknown field that the cluster does not store.
+    pub const DROPPED_FIELD: &'static str = "unknown field, which Argo CD drops";
+
+    /// Whether the cluster does not get the object.
+    pub fn is_refusal(&self) -> bool {
+        !self.is_in_embedded_file() && !self.is_dropped_field()
+    }
+
+    /// Whether the object is applied without an unknown field.
+    pub fn is_dropped_field(&self) -> bool {
+        self.message.contains(Self::DROPPED_FIELD)
+    }
+
     /// Whether a file inside an object does not parse. The API server accepts such an object. The stored
     /// format has one cause for both, so this decodes the fixed parts of the message.
     pub fn is_in_embedded_file(&self) -> bool {

@@ -119,6 +119,10 @@ fn add_recreation(cause: Cause, mut deletion: Assessment, assessment: &mut Asses
     // The marks are no change of the object.
     assessment.reasons.retain(|reason| !marks::is_mark(&reason.path));
     doubt(&mut deletion);
+    // A sentence that calls a deletion harmless is no possible effect.
+    for reason in deletion.reasons.iter_mut().filter(|reason| reason.class <= Class::Mutating) {
+        reason.says.clear();
+    }
     assessment.reasons.splice(0..0, deletion.reasons);
     let worst = assessment.reasons.iter().map(|reason| (reason.class, reason.certainty)).max();
     let least = (deletion.class, deletion.certainty).max((Class::Mutating, Certainty::Unknown));

@@ -55,9 +55,14 @@ pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> B
         }));
         report.has_gaps |= !node.inputs.gaps.is_empty();
     }
-    let forced =
-        layout.iter().filter(|(_, (_, owners))| owners.iter().any(|owner| is_forcing(owner)));
-    report.forced = forced.map(|(path, _)| path.clone()).collect();
+    for (path, (_, owners)) in layout {
+        if owners.iter().any(|owner| is_forcing(owner)) {
+            report.forced.insert(path.clone());
+        }
+        if owners.iter().all(|owner| applies_by_client(owner)) {
+            report.applied_by_client.insert(path.clone());
+        }
+    }
     report
 }
 
@@ -321,4 +326,9 @@ fn is_forcing(node: &Node) -> bool {
         Kind::Application => spec.texts("syncPolicy/syncOptions").contains(&"Force=true"),
         Kind::EntryPoint | Kind::HelmRelease | Kind::ResourceSet | Kind::ApplicationSet => false,
     }
+}
+
+fn applies_by_client(Node { application, .. }: &Node) -> bool {
+    application.kind == Kind::Application
+        && !application.spec().texts("syncPolicy/syncOptions").contains(&"ServerSideApply=true")
 }

@@ -5,6 +5,7 @@ use countersign_manifest::document::json::{members, text, to_text};
 use countersign_manifest::nearest::nearest;
 use serde_json::Value;
 
+use super::UNKNOWN_FIELD;
 use super::{Mismatch, builtin};
 
 /// How many levels to search for the correct location of a misplaced field.
@@ -43,7 +44,7 @@ impl<'s> Field<'s> {
             (None, Some(near)) => format!("did you mean `{near}`?"),
             (None, None) => self.explain(),
         };
-        Mismatch::new(self.pointer.join(name), "unknown field", hint)
+        Mismatch::new(self.pointer.join(name), UNKNOWN_FIELD, hint)
     }
 
     pub(super) fn not_allowed(&self, value: &Value, allowed: &[Value]) -> Mismatch {

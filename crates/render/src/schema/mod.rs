@@ -42,6 +42,9 @@ pub struct Mismatch {
     pub is_omission: bool,
 }
 
+/// The message for a field that the schema does not have.
+pub(crate) const UNKNOWN_FIELD: &str = "unknown field";
+
 /// How close an object is to what the API server gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Form {

@@ -49,6 +49,8 @@ pub struct BuildReport {
     pub(crate) other_objects: Vec<String>,
     /// The built files whose controller deletes an object that it cannot update, and creates it again.
     pub(crate) forced: BTreeSet<String>,
+    /// The built files that Argo CD applies on the client's side, unless they ask for the server's.
+    pub(crate) applied_by_client: BTreeSet<String>,
     /// By built file, the edited fields that its controller leaves as they are.
     pub(crate) kept_fields: BTreeMap<String, Vec<Pointer>>,
     /// The values of the built Secrets, which no message may have.
@@ -94,6 +96,14 @@ impl Origin {
             || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
             || forces_replacement(object)
             || self.report.forced.contains(&path_of(object))
+    }
+
+    /// Argo CD never asks the API server for strict validation, so only a server-side apply refuses an
+    /// unknown field. Source: `newApplyOptions` and `shouldUseServerSideApply` in its gitops-engine.
+    fn drops_unknown_fields(&self, object: &Value) -> bool {
+        let options = crate::annotation(object, "argocd.argoproj.io/sync-options");
+        self.report.applied_by_client.contains(&path_of(object))
+            && !options.is_some_and(|options| options.contains("ServerSideApply=true"))
     }
 
     /// Whether the edit of a field is never sent to the cluster.

@@ -127,11 +127,15 @@ impl Examiner<'_> {
             refusals.retain(|refusal| files.iter().all(|file| file.pointer != refusal.pointer));
             self.warn(object, "may have been like this before", files);
         }
-        for refusal in refusals {
+        for mut refusal in refusals {
+            self.seen.insert(refusal.stable_key());
+            if refusal.message == schema::UNKNOWN_FIELD && self.origin.drops_unknown_fields(object)
+            {
+                ApplyError::DROPPED_FIELD.clone_into(&mut refusal.message);
+            }
             let place = self.sources.locate_field(object, &refusal.pointer);
             let place = place.filter(|_| !self.may_be_unedited(change));
             self.errors.push(error(object, change.id.to_string(), &refusal, place));
-            self.seen.insert(refusal.stable_key());
         }
         Ok(())
     }

@@ -253,6 +253,9 @@ impl<'d> Describer<'d> {
             }
             let body = |change: &Change| new_object::body_fields(change, &item.causes);
             let mut parts = bulk::fold(change, body, &mut omitted);
+            if !self.context.shows_sources {
+                new_object::fold_inherited_patches(&mut parts, change, self.page.plan);
+            }
             parts.extend(metadata.into_iter().map(Part::Field));
             return (parts, omitted);
         };

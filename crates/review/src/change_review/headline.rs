@@ -172,9 +172,8 @@ pub(crate) fn headline(
     // These are added as far as they fit.
     let sentences = if alarm.is_some() {
         line.extend(reach);
-        let upgrade = chart_upgrade(plans, &entries, edits).map(|upgrade| {
-            [vec![Span::text(" ")], capitalize(upgrade.action), vec![Span::text(".")]].concat()
-        });
+        let upgrade = chart_upgrade(plans, &entries, edits)
+            .map(|upgrade| beside_alarm(upgrade.action, room.saturating_sub(width(&line))));
         // Beside a danger, other dangers matter more than restarts.
         vec![upgrade, others, restarts]
     } else {
@@ -189,6 +188,11 @@ pub(crate) fn headline(
             vec![restarts]
         } else {
             line.extend(reach);
+            let wanted = count_width + restarts.as_deref().map_or(0, width);
+            let shorter = without_namespaces(&line);
+            if width(&line) + wanted > room && width(&shorter) + wanted <= room {
+                line = shorter;
+            }
             let left = room.saturating_sub(width(&line) + count_width);
             vec![restarts.filter(|restarts| width(restarts) <= left), others]
         }
@@ -351,6 +355,24 @@ fn first_sentence(opening: &Opening, has_alarm: bool, places: &Places, room: usi
         Some(action) if width(&shorter) > room => without_groups(sentence(action)),
         Some(_) | None => shorter,
     }
+}
+
+/// ` Chart web 1.4 -> 1.5.`, without the name if that does not fit.
+fn beside_alarm(upgrade: Line, room: usize) -> Line {
+    let mut line = [vec![Span::text(" ")], capitalize(upgrade), vec![Span::text(".")]].concat();
+    let name = line.iter().position(|span| !matches!(span, Span::Text(_)));
+    if let Some(name) = name.filter(|_| width(&line) > room) {
+        // With the blank that follows it.
+        line.drain(name..=name + 1);
+    }
+    line
+}
+
+fn without_namespaces(line: &[Span]) -> Line {
+    let shorten = |span: &Span| {
+        if let Span::Object(id) = span { Span::Object(without_namespace(id)) } else { span.clone() }
+    };
+    line.iter().map(shorten).collect()
 }
 
 /// Names custom kinds without their API groups.

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use countersign_manifest::image::Image;
-
 use super::group_by;
 use super::object::Part;
 use super::releases::Release;
@@ -32,7 +30,7 @@ pub(super) fn find(rows: &[Row]) -> Vec<ImageItem<'_>> {
         let mut own: BTreeSet<usize> = uses.iter().map(|(position, ..)| *position).collect();
         for (position, row) in rows.iter().enumerate() {
             let belongs =
-                uses.iter().any(|(_, user, _)| is_release_of(row, user) && sets_tag_of(row, field));
+                is_only_heading(row) && uses.iter().any(|(_, user, _)| is_release_of(row, user));
             if belongs && taken.insert(position) {
                 own.insert(position);
             }
@@ -59,18 +57,12 @@ fn only_field(row: &Row) -> Option<&FieldView> {
     }
 }
 
-/// Another release may go from the same tag to the same tag.
 fn is_release_of(row: &Row, user: &Row) -> bool {
     matches!((&row.release, &user.release),
         (Some(Release::Is(own)), Some(Release::Deploys(other))) if own == other)
 }
 
-/// Whether a row only has the tag of an image, as the values of a release do.
-fn sets_tag_of(row: &Row, image: &FieldView) -> bool {
-    let tags = [&image.before, &image.after].map(|side| Image::parse(side.as_deref()?).version);
-    only_field(row).is_some_and(|field| {
-        field.path.as_str().ends_with("/image/tag")
-            && [&field.before, &field.after].map(|side| Some(side.as_deref()?.trim_matches('"')))
-                == tags
-    })
+/// Whether the row of a release has nothing but the rows below it.
+fn is_only_heading(row: &Row) -> bool {
+    is_routine_update(row) && row.description.parts.is_empty()
 }

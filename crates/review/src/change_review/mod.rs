@@ -30,6 +30,7 @@ mod plan_status;
 mod refusals;
 mod releases;
 mod renames;
+mod repeated_values;
 mod row_values;
 mod rows;
 mod text;
@@ -171,7 +172,10 @@ impl<'c> ChangeReview<'c> {
             statuses.iter_mut().for_each(PlanStatus::approve_together);
         }
         let entries = rows::merge_places(&plans, &places);
-        let rows = releases::nest(rows::rows(&entries, &places, context.detail));
+        let mut rows = releases::nest(rows::rows(&entries, &places, context.detail));
+        if context.detail == Detail::Folded {
+            repeated_values::drop_from_releases(&mut rows);
+        }
         let all_edits = || plans.iter().flat_map(|plan| &plan.edits);
         let ShownEdits { mut edits, comments } = edits::unexplained(all_edits(), &entries, context);
         edits.extend(edits::unplanned(context.unplanned_edits, context));

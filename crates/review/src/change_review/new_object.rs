@@ -1,14 +1,19 @@
 //! Chooses what a review shows of an object that is created or deleted.
 
 use countersign_core::document::ids::Pointer;
+use countersign_core::document::source_edit::SourceEdit;
+use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::json::{is_blank, list, text};
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_risk::objects::class::dangerous_parts;
 use countersign_risk::objects::object_fields::annotation;
 use serde_json::{Map, Value};
 
+use super::object::Part;
 use crate::field_change::{self, FieldView, format_value};
+use crate::span::Span;
 
 /// The maps that only lead to the fields of a workload, however short they are.
 const FRAMES: [&str; 3] = ["spec", "template", "jobTemplate"];
@@ -99,6 +104,30 @@ pub(super) fn body_fields(change: &Change, causes: &[Pointer]) -> Vec<FieldView>
         fields.sort_by_key(|field| !field.touches(causes.iter().chain(&dangers)));
     }
     fields
+}
+
+/// A root often gives the same patches to each Flux Kustomization. The rows of its objects have their effect.
+pub(super) fn fold_inherited_patches(parts: &mut Vec<Part>, change: &Change, plan: &PlanDocument) {
+    let count = list(&change.after, "/spec/patches").len();
+    if change.id.group != "kustomize.toolkit.fluxcd.io"
+        || count == 0
+        || !plan.effect.target.is_entry_point()
+        || plan.proposal.sources.iter().any(may_edit_patches)
+        || plan.effect.gap_records().any(|gap| BuildGap::of_side(&gap.after).is_about(&change.id))
+    {
+        return;
+    }
+    let is_patch = |field: &FieldView| field.path.as_str().starts_with("/spec/patches");
+    parts.retain(|part| !part.field().is_some_and(is_patch));
+    let says = format!("patches: {count} (--full shows them)");
+    parts.push(Part::Counted(vec![Span::text(says)]));
+}
+
+/// A file that is hidden as a whole may have anything.
+fn may_edit_patches(edit: &SourceEdit) -> bool {
+    let Some(hunks) = edit.hunks() else { return true };
+    let mut lines = hunks.iter().flat_map(|hunk| hunk.lines);
+    lines.any(|line| line.visible().is_some_and(|text| text.contains("patch")))
 }
 
 fn frames_of_members(members: &Map<String, Value>) -> Map<String, Value> {

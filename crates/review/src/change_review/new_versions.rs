@@ -150,9 +150,15 @@ pub(super) fn shared_value(entries: &[&Entry<'_>]) -> Option<Opening> {
     }
     let label = fields.iter().map(|field| &field.label).min_by_key(|label| label.len())?;
     let name = vec![Span::text("changes "), Span::name(short_label(label)?)];
+    let brief = [name, short_step(first.before.as_deref()?, new)?].concat();
+    let names = BTreeSet::from_iter(entries.iter().map(|entry| &entry.id.name));
+    let owner = match Vec::from_iter(names).as_slice() {
+        [only] => vec![Span::text(" for "), Span::name(*only)],
+        _ => Line::new(),
+    };
     Some(Opening {
-        action: [name, short_step(first.before.as_deref()?, new)?].concat(),
-        brief_action: None,
+        action: [brief.clone(), owner].concat(),
+        brief_action: Some(brief),
         plans: entries.iter().flat_map(|entry| &entry.plans).copied().collect(),
         told: (0..entries.len()).collect(),
     })

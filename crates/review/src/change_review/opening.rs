@@ -46,7 +46,11 @@ pub(super) fn danger(
     const REFUSAL: &str = "WILL NOT APPLY";
     let position_where =
         |holds: fn(&ObjectChange) -> bool| entries.iter().position(|entry| holds(entry.first));
-    let worst = match error_count {
+    let errors = || plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
+    let only_drops_fields = errors().all(ApplyError::is_dropped_field);
+    let has_danger = entries.iter().any(|entry| entry.first.description.risk.is_dangerous());
+    // An object that only loses an unknown field has all its other effects.
+    let worst = match if only_drops_fields && has_danger { 0 } else { error_count } {
         // An outage that is certain says more than a deletion about which nothing is known.
         0 if entries.first()?.first.description.risk.word == Some(labels::UNEXAMINED_DELETION) => {
             let outage = position_where(|object| {
@@ -57,7 +61,9 @@ pub(super) fn danger(
         }
         0 => Some(0),
         _ => {
-            let applying = plans_where(plans, |plan| plan.errors.is_empty());
+            let applying = plans_where(plans, |plan| {
+                plan.page.plan.effect.will_not_apply.iter().all(ApplyError::is_dropped_field)
+            });
             entries.iter().position(|entry| {
                 let Risk { class, word, .. } = entry.first.description.risk;
                 let is_known = word != Some(labels::UNEXAMINED_DELETION);
@@ -67,7 +73,6 @@ pub(super) fn danger(
         }
     };
     let Some(worst) = worst else {
-        let errors = || plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
         let subjects: BTreeSet<&str> = errors().map(|error| error.change.as_str()).collect();
         let faulty = entries.iter().enumerate().filter(|(_, entry)| {
             entry.first.is_refused || subjects.contains(entry.first.change.id.to_string().as_str())
@@ -81,8 +86,15 @@ pub(super) fn danger(
             told.extend(harmless.map(|(position, _)| position));
         }
         let action = refusals::summary(plans, error_count);
-        let word = if errors().all(ApplyError::is_in_embedded_file) { "BROKEN" } else { REFUSAL };
-        let plans = plans_where(plans, |plan| !plan.errors.is_empty());
+        let refused = plans_where(plans, |plan| {
+            plan.page.plan.effect.will_not_apply.iter().any(ApplyError::is_refusal)
+        });
+        let (word, plans) = if refused.is_empty() {
+            let word = if only_drops_fields { "INVALID" } else { "BROKEN" };
+            (word, plans_where(plans, |plan| !plan.errors.is_empty()))
+        } else {
+            (REFUSAL, refused)
+        };
         return Some((word.to_owned(), Opening { action, brief_action: None, plans, told }));
     };
 

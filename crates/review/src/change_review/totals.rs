@@ -80,6 +80,9 @@ pub(super) fn line(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> Opt
             format!("Plan: {built}. Perhaps also {as_written}, which no build shows.")
         }
     };
+    if let count @ 1.. = plans.iter().map(count_perhaps_new).sum::<usize>() {
+        text.push_str(&format!(" Perhaps also {count} to add, if new."));
+    }
     if plans.iter().all(|plan| plan.page.verdict.is_some_and(|verdict| verdict.passes())) {
         let has_gaps = context.gap_summary.is_some()
             || plans.iter().any(|plan| {
@@ -114,13 +117,19 @@ fn count_actions(plans: &[&PlanChanges<'_>]) -> Option<String> {
     (!counts.is_empty()).then(|| counts.join(", "))
 }
 
-/// A draft does not count what may only seem new.
 fn counted_objects<'p>(plan: &'p PlanChanges<'_>) -> Vec<&'p ObjectChange> {
-    let mut objects = Vec::from_iter(plan.objects.iter().filter(|object| is_resource(object)));
-    if plan.lacks_old_side && plan.page.draft.is_some() {
-        objects.retain(|object| object.description.verb != Verb::Create);
-    }
-    objects
+    let resources = plan.objects.iter().filter(|object| is_resource(object));
+    resources.filter(|object| !may_only_seem_new(object, plan)).collect()
+}
+
+fn count_perhaps_new(plan: &PlanChanges<'_>) -> usize {
+    let resources = plan.objects.iter().filter(|object| is_resource(object));
+    resources.filter(|object| may_only_seem_new(object, plan)).count() + plan.uncompared
+}
+
+/// A saved plan counts such an object, because people sign its creation.
+fn may_only_seem_new(object: &ObjectChange, plan: &PlanChanges<'_>) -> bool {
+    plan.lacks_old_side && plan.page.draft.is_some() && object.description.verb == Verb::Create
 }
 
 /// Files and outputs have rows, but are not deployed.

@@ -10,6 +10,7 @@ mod long_lines;
 mod sanitize;
 mod page;
 mod plans;
+mod repeated_values;
 mod shared;
 mod stacks;
 mod structure;

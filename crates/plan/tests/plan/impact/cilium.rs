@@ -199,3 +199,13 @@ fn only_a_valid_policy_for_the_same_pods_makes_up_for_another() {
     table.row("invalid", &replaced, "O~", "exposure");
     table.end();
 }
+
+#[test]
+fn a_policy_too_large_to_compare_is_not_said_to_reach_any_address() {
+    let rules = |ports: u32| {
+        let peers = Vec::from_iter((0..50).map(|host| format!("10.0.0.{host}/32")));
+        let ports = Vec::from_iter((1..=ports).map(|port| json!({"port": port.to_string()})));
+        json!([{"toCIDR": peers, "toPorts": [{"ports": ports}]}])
+    };
+    check("egress", &[(&rules(50), &rules(51), "O~", ".")]);
+}

@@ -182,6 +182,29 @@ fn taking_something_away_is_judged_by_who_uses_it() {
 }
 
 #[test]
+fn a_new_sealed_secret_is_doubted_if_its_template_has_another_name() {
+    for (template, scope, is_doubted) in [
+        (json!({"name": "x", "namespace": "shop"}), "strict", false),
+        (json!({"name": "y", "namespace": "shop"}), "strict", true),
+        (json!({"name": "y", "namespace": "shop"}), "namespace-wide", false),
+        (json!({"name": "x", "namespace": "wiki"}), "namespace-wide", true),
+        (json!({"name": "y", "namespace": "wiki"}), "cluster-wide", false),
+    ] {
+        let spec = json!({"encryptedData": {"a": "b"}, "template": {"metadata": template}});
+        let mut sealed = custom("bitnami.com/v1alpha1", "SealedSecret", spec);
+        sealed["metadata"]["annotations"] =
+            json!({format!("sealedsecrets.bitnami.com/{scope}"): "true"});
+        let outcome = folder([]).create(sealed).run();
+        let mut reasons = outcome.of("bitnami.com/SealedSecret/shop/x").reasons.iter();
+        assert_eq!(
+            reasons.any(|reason| reason.rule == "sealed.other-name"),
+            is_doubted,
+            "{template} {scope}"
+        );
+    }
+}
+
+#[test]
 fn two_objects_with_the_same_effect_are_noticed() {
     let mut table = Table::default();
     let renamed = |mut object: Value| {

@@ -182,3 +182,9 @@ fn a_sealed_secret_has_only_its_own_keys_unless_it_patches() {
         assert_eq!(missing(&folder([sealed]).create(reader)).concat(), wanted, "{template}");
     }
 }
+
+#[test]
+fn every_user_of_one_missing_object_is_reported() {
+    let pods = (0..400).map(|number| pod_with_secret(&format!("job-{number}"), "bd"));
+    assert_eq!(missing(&pods.fold(folder([]), Trial::create)).len(), 400);
+}

@@ -92,6 +92,9 @@ fn build_source(
         let failure = Failure::new("its files depend on a value that is not in Git");
         return Err(failure.because(super::clusters::HOW_TO_DECLARE));
     }
+    if context.engine.setup.reads_more {
+        helm::check_references(application, written)?;
+    }
     let path =
         locate("", if written.text("chart").is_empty() { written.text("path") } else { "" })?;
     let tree = &files(context, written, &path, inputs)?;

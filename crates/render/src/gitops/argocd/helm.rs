@@ -75,6 +75,20 @@ fn reference<'r>(application: &'r Application, entry: &'r str) -> Option<(&'r Va
     Some((sources(application.spec()).iter().find(|one| one.text("ref") == name)?, path))
 }
 
+/// Among several sources, a leading `$` is always a reference, and no variable. Argo CD checks that before it
+/// fetches the chart. Source: `resolveReferencedSources` in `reposerver/repository/repository.go`.
+pub(super) fn check_references(application: &Application, source: &Value) -> Built<()> {
+    let all = application.spec().list("sources");
+    let entries = source.texts("helm/valueFiles").into_iter().filter(|_| all.len() > 1);
+    for name in entries.filter_map(|entry| entry.strip_prefix('$')?.split('/').next()) {
+        if !all.iter().any(|other| other.text("ref") == name) {
+            let reason = format!("its `valueFiles` name ${name}, but no source has `ref: {name}`");
+            return Err(Failure::in_files(reason));
+        }
+    }
+    Ok(())
+}
+
 /// Records the sources that the values come from, when the chart is unavailable.
 pub(super) fn find_references(
     context: &Context<'_>,

@@ -6,23 +6,21 @@
 //! to expect the object in it.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
-use countersign_manifest::document::build_gap::BuildGap;
-use countersign_manifest::document::edited_file::is_unknown_effect;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::{at, list, walk};
-use countersign_manifest::hook;
 use countersign_manifest::object::is_cluster_scoped;
 use serde_json::Value;
 
 use super::declared_links::edge;
 use super::edge_types::{self, edge_label};
-use super::graph::{Graph, Node, Side};
+use super::graph::{Graph, Side};
+use super::possible_creators::{Creators, is_unbuilt, target_namespace};
 use super::{host_names, references, required_lists, value_references};
 use crate::objects::assessment::ChangeView;
-use crate::objects::object_fields::{annotation, has_text, id, members, sources, text};
+use crate::objects::object_fields::{annotation, id, members, text};
 use crate::objects::observed::FolderContents;
 
 /// The references of built-in kinds that must resolve. cert-manager creates the Secrets for TLS.
@@ -57,38 +55,14 @@ const PREINSTALLED: [(&str, &str); 11] = [
     ("ServiceAccount", "default"),
 ];
 
-/// The groups and kinds of the objects that deploy others.
-const APPLICATIONS: [(&str, &str); 3] = [
-    ("argoproj.io", "Application"),
-    ("helm.toolkit.fluxcd.io", "HelmRelease"),
-    ("kustomize.toolkit.fluxcd.io", "Kustomization"),
-];
-
-/// The fields of an application after which its objects are named.
-const NAME_FIELDS: [&str; 5] = [
-    "/metadata/name",
-    "/spec/releaseName",
-    "/spec/chart/spec/chart",
-    "/spec/values/fullnameOverride",
-    "/spec/values/nameOverride",
-];
-
-/// The same in each source of an Application.
-const SOURCE_NAME_FIELDS: [&str; 4] = [
-    "/chart",
-    "/helm/releaseName",
-    "/helm/valuesObject/fullnameOverride",
-    "/helm/valuesObject/nameOverride",
-];
-
 /// The field of the references in the values of a chart.
 const VALUES: &str = "values";
 
 /// Starts the part of a name that a build could not know.
 const PLACEHOLDER: &str = "unknown--";
 
-/// Each takes a search of the folder, and nobody reads more warnings.
-const MAX_SEARCHES: usize = 100;
+/// Each name takes a search of the folder, and nobody reads more warnings. A reference may have several.
+const MAX_SEARCHES: usize = 300;
 
 /// What one field names.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -108,12 +82,13 @@ struct Check<'g, 'a> {
     graph: &'g Graph<'a>,
     /// All that the folder referred to before the plan.
     named_before: OnceCell<BTreeSet<ResourceId>>,
-    searches: usize,
+    /// For each name that was searched for.
+    creators: BTreeMap<ResourceId, Creators>,
 }
 
 /// An edge to each missing object, and to each ConfigMap or sealed Secret that lacks a key.
 pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>], edges: &mut BTreeSet<Edge>) {
-    let mut check = Check { graph, named_before: OnceCell::new(), searches: 0 };
+    let mut check = Check { graph, named_before: OnceCell::new(), creators: BTreeMap::new() };
     for change in cases.iter().filter(|case| !case.actions.is_empty() && !case.after.is_null()) {
         if graph.is_unknown_kind(&change.id) && change.differs("/spec") {
             // Its references are guessed from the kinds of its group.
@@ -177,7 +152,7 @@ fn references_of(graph: &Graph<'_>, own: &ResourceId, object: &Value) -> BTreeSe
 }
 
 /// A reference does not say whether its object is cluster-scoped, but the name of a kind often does.
-fn as_stored(name: &ResourceId) -> ResourceId {
+pub(super) fn as_stored(name: &ResourceId) -> ResourceId {
     let by_convention = name.kind.starts_with("Cluster") && name.kind != "Cluster";
     if is_cluster_scoped(&name.group, &name.kind).unwrap_or(by_convention) {
         return id(&name.group, &name.kind, "", &name.name);
@@ -212,13 +187,19 @@ impl Check<'_, '_> {
         }
         let is_expected =
             self.replaces_existing(user, added, dropped) || self.belongs_in_folder(user, added);
-        if !is_expected || self.searches == MAX_SEARCHES {
-            return false;
+        is_expected
+            && !names
+                .iter()
+                .any(|name| self.may_be_created(user, name) || self.was_named_before(name))
+    }
+
+    /// Many objects may name the same one, which is searched for once.
+    fn may_be_created(&mut self, user: &ResourceId, name: &ResourceId) -> bool {
+        if self.creators.len() == MAX_SEARCHES && !self.creators.contains_key(name) {
+            return true;
         }
-        self.searches += 1;
-        !names.iter().any(|name| {
-            has_possible_creator(graph, user, name, hides_objects) || self.was_named_before(name)
-        })
+        let search = || Creators::of(self.graph, name);
+        self.creators.entry(name.clone()).or_insert_with(search).has_other_than(user)
     }
 
     /// Whether another namespace has an object of an operator's kind with one of these names.
@@ -328,161 +309,9 @@ impl Check<'_, '_> {
     }
 }
 
-/// Whether something whose objects are unknown may create it. Charts and operators name their
-/// objects after the release or the custom resource.
-pub(super) fn may_be_created(graph: &Graph<'_>, user: &ResourceId, name: &ResourceId) -> bool {
-    has_possible_creator(graph, user, name, |graph, application| is_unbuilt(graph, application.id))
-}
-
-fn has_possible_creator(
-    graph: &Graph<'_>,
-    user: &ResourceId,
-    name: &ResourceId,
-    is_incomplete: fn(&Graph<'_>, &Node<'_>) -> bool,
-) -> bool {
-    if APPLICATIONS.contains(&(name.group.as_str(), name.kind.as_str())) {
-        return false;
-    }
-    graph.request(|lists| required_lists::contents(lists, &name.namespace));
-    request_applications(graph);
-    let is_by_operator = graph.in_namespace(&name.namespace).any(|node| {
-        // A chart names the hook that makes a certificate or a password after that Secret.
-        if (node.id.kind.as_str(), name.kind.as_str()) == ("Job", "Secret") {
-            return node.id != user
-                && node.id.name.starts_with(&format!("{}-", name.name))
-                && node.after.is_some_and(hook::is_made_anew);
-        }
-        // No rule file says what these provide.
-        let has_unknown_objects = graph.is_unknown_kind(node.id)
-            || node.id.kind == "SecretProviderClass"
-            || (node.id.kind == "StatefulSet" && name.kind == "PersistentVolumeClaim");
-        has_unknown_objects
-            && node.id != user
-            && node.after.is_some_and(|object| {
-                is_named_after(name, node.id)
-                    || object
-                        .get("spec")
-                        .is_some_and(|spec| has_text(spec, &|text| text == name.name))
-            })
-    });
-    let mut applications =
-        APPLICATIONS.into_iter().flat_map(|(group, kind)| graph.of_kind(group, kind));
-    is_by_operator
-        || is_distributed(graph, name)
-        || applications.any(|(_, application)| {
-            application.id != user
-                && (may_deploy(application, name) || may_download_service(graph, application, name))
-                && is_incomplete(graph, application)
-        })
-}
-
-/// Whether a ClusterExternalSecret writes a Secret of this name into the namespaces that it selects.
-fn is_distributed(graph: &Graph<'_>, name: &ResourceId) -> bool {
-    const WRITER: (&str, &str) = ("external-secrets.io", "ClusterExternalSecret");
-    if name.kind != "Secret" {
-        return false;
-    }
-    graph.request(|lists| required_lists::add_kind(lists, WRITER, ""));
-    let mut writers = graph.of_kind(WRITER.0, WRITER.1).filter_map(|(_, writer)| writer.after);
-    writers.any(|writer| {
-        let fields =
-            ["/spec/externalSecretSpec/target/name", "/spec/externalSecretName", "/metadata/name"];
-        fields.iter().map(|field| text(writer, field)).find(|own| !own.is_empty())
-            == Some(&name.name)
-    })
-}
-
-/// Operators derive the names of the Secrets, Services and claims that they offer. A ConfigMap with a
-/// derived name is for their own pods.
-fn is_named_after(name: &ResourceId, creator: &ResourceId) -> bool {
-    name.name == creator.name || (name.kind != "ConfigMap" && name.name.contains(&creator.name))
-}
-
-/// Asks for all applications, and for the records of their gaps.
-fn request_applications(graph: &Graph<'_>) {
-    graph.request(|lists| {
-        required_lists::add_kind(lists, ("countersign.invalid", "UnknownEffect"), "");
-        for kind in APPLICATIONS {
-            required_lists::add_kind(lists, kind, "");
-        }
-    });
-}
-
-fn gaps_of<'a>(graph: &Graph<'a>, application: &ResourceId) -> impl Iterator<Item = BuildGap<'a>> {
-    let records = graph.nodes.iter().filter(|node| is_unknown_effect(node.id));
-    let gaps = records.filter_map(|record| record.after).map(BuildGap::of_side);
-    gaps.filter(move |gap| gap.is_about(application))
-}
-
-/// Whether the folder has all objects that the applications of Flux or Argo CD deploy to a namespace.
-pub(super) fn has_rendered_applications(graph: &Graph<'_>, namespace: &str) -> bool {
-    request_applications(graph);
-    let mut applications =
-        APPLICATIONS.into_iter().flat_map(|(group, kind)| graph.of_kind(group, kind));
-    let may_hide_objects = |application: &Node<'_>| {
-        let Some(object) = application.after else { return false };
-        target_namespace(application.id, object).is_none_or(|target| target == namespace)
-            && is_unbuilt(graph, application.id)
-    };
-    graph.related.contents == FolderContents::WithApplications
-        && !applications.any(|(_, application)| may_hide_objects(application))
-}
-
-pub(super) fn is_application(id: &ResourceId) -> bool {
-    APPLICATIONS.contains(&(id.group.as_str(), id.kind.as_str()))
-}
-
-fn is_unbuilt(graph: &Graph<'_>, application: &ResourceId) -> bool {
-    graph.related.contents != FolderContents::WithApplications
-        || gaps_of(graph, application).next().is_some()
-}
-
-/// Whether an application may have objects that were not rendered. A kustomization is rendered without
-/// the files that Git lacks, and so shows all that Git has. A chart without its values file is not.
-fn hides_objects(graph: &Graph<'_>, application: &Node<'_>) -> bool {
-    let mut all_sources = application.after.into_iter().flat_map(sources);
-    let has_chart = application.id.kind == "HelmRelease"
-        || all_sources.any(|source| source.get("helm").is_some());
-    graph.related.contents != FolderContents::WithApplications
-        || gaps_of(graph, application.id).any(|gap| has_chart || !gap.only_lacks_manifests())
-}
-
-/// Whether an application deploys to the namespace of an object, and is a part of its name.
-fn may_deploy(application: &Node<'_>, name: &ResourceId) -> bool {
-    let Some(object) = application.after else { return false };
-    let of_sources =
-        sources(object).flat_map(|source| SOURCE_NAME_FIELDS.map(|at| text(source, at)));
-    let mut parts = NAME_FIELDS.into_iter().map(|at| text(object, at)).chain(of_sources);
-    let namespace = target_namespace(application.id, object);
-    namespace.is_none_or(|namespace| namespace == name.namespace || as_stored(name) != *name)
-        && parts.any(|part| !part.is_empty() && name.name.contains(part))
-}
-
-/// Whether a kustomization for the namespace of a Service lacks a chart or base. Its own fields do not
-/// tell how that names its objects.
-fn may_download_service(graph: &Graph<'_>, application: &Node<'_>, name: &ResourceId) -> bool {
-    let Some(object) = application.after else { return false };
-    let has_directory = object.pointer("/spec/path").is_some()
-        || sources(object).any(|source| source.get("path").is_some());
-    let is_for_namespace = target_namespace(application.id, object) == Some(&name.namespace)
-        || application.id.name.ends_with(&name.namespace);
-    name.kind == "Service"
-        && has_directory
-        && is_for_namespace
-        && gaps_of(graph, application.id).any(|gap| gap.awaits_download())
-}
-
 /// Whether a chart's values name a Secret as the certificate of an Ingress, which cert-manager creates.
 fn is_for_tls(object: &Value, name: &ResourceId) -> bool {
     let mut entries =
         at(object, "/spec/values").into_iter().flat_map(walk).flat_map(|value| list(value, "/tls"));
     name.kind == "Secret" && entries.any(|entry| text(entry, "/secretName") == name.name)
-}
-
-/// The namespace to which an application deploys, if it has one.
-fn target_namespace<'a>(own: &'a ResourceId, object: &'a Value) -> Option<&'a str> {
-    let stated =
-        ["/spec/targetNamespace", "/spec/destination/namespace"].map(|at| text(object, at));
-    let default = (own.kind == "HelmRelease").then_some(own.namespace.as_str());
-    stated.into_iter().find(|namespace| !namespace.is_empty()).or(default)
 }

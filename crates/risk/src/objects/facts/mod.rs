@@ -14,6 +14,7 @@ mod kept_grants;
 mod lost_matches;
 mod missing_references;
 mod pod_security_levels;
+mod possible_creators;
 mod questions;
 mod selected_by;
 pub(crate) mod references;

@@ -38,10 +38,11 @@ pub(super) fn is_renamed(context: &RuleContext<'_>) -> bool {
         return false;
     }
     let renamed = &context.plan().renamed_access().0;
-    // Another binding may be left with the old name of a role, or already wait for the new name.
+    // Another binding may be left with the old name of a role, already wait for the new name, or give
+    // the role to others.
     let mut bindings =
         context.incoming(edge_types::GRANTS).chain(context.incoming(edge_types::HOLDER));
-    renamed.contains(id) && bindings.all(|edge| !edge.after || renamed.contains(&edge.from))
+    renamed.contains(id) && bindings.all(|edge| renamed.contains(&edge.from))
 }
 
 /// What the roles and bindings grant that exist only on one side, as text without their names. A

@@ -55,7 +55,7 @@ fn flag_new_permissions(
         let says = format!("may {permission}, which {verb} enough to take over{place}");
         out.flag(Flag::Escalation, rule, says);
         out.flags(&[Flag::Privilege]);
-    } else if let Some(permission) = widened.first {
+    } else if let Some(permission) = widened.first_write.or(widened.first) {
         out.flag(Flag::Privilege, rule, format!("allows more, such as to {permission}"));
     }
 }

@@ -29,6 +29,8 @@ const METRICS_GROUPS: [&str; 3] =
 pub(in crate::objects::class) struct AddedPermissions {
     /// The first that is added.
     pub(in crate::objects::class) first: Option<String>,
+    /// The first that does more than read.
+    pub(super) first_write: Option<String>,
     /// The first that allows privilege escalation.
     escalation: Option<String>,
     /// The first that reads one Secret by its name.
@@ -149,6 +151,9 @@ pub(in crate::objects::class) fn added_permissions(
                             continue;
                         }
                         let says = || describe(before, group, resource, verb, *name);
+                        if !matches!(*verb, "get" | "list" | "watch") {
+                            found.first_write.get_or_insert_with(says);
+                        }
                         let is_takeover = gains_takeover(before, group, resource, verb, *name);
                         let is_one_secret =
                             reads_secrets(group, resource, verb) && name.is_some_and(is_known_name);

@@ -2,16 +2,21 @@
 //!
 //! Source: the README of bitnami-labs/sealed-secrets, "Scopes".
 
+use serde_json::Value;
+
 use crate::objects::class::aliases::{ADDITIVE, CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::annotation;
+use crate::objects::object_fields::{annotation, text};
 use crate::rules::quote;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     check_needed_keys(context, out);
-    check_rename(context, out);
+    let is_sealed = (context.group(), context.kind()) == ("bitnami.com", "SealedSecret");
+    if is_sealed && context.verb == ChangeKind::Create {
+        check_rename(context, out);
+    }
 }
 
 /// Only a SealedSecret shows that a Secret lacks a key. Old pods usually run on, so this is no outage.
@@ -26,23 +31,15 @@ fn check_needed_keys(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 fn check_rename(context: &RuleContext<'_>, out: &mut Findings) {
-    if (context.group(), context.kind()) != ("bitnami.com", "SealedSecret")
-        || context.verb != ChangeKind::Create
-    {
-        return;
-    }
     let Some(ciphertext) = context.after().pointer("/spec/encryptedData") else { return };
     let mut deleted = context.plan().deletions(context.kind());
     let Some(old) =
         deleted.find(|old| old.before.pointer("/spec/encryptedData") == Some(ciphertext))
     else {
-        return;
+        return check_template(context, out);
     };
     // The scope is part of the ciphertext, so a new annotation cannot widen it.
-    let has_scope = |scope: &str| {
-        let key = format!("sealedsecrets.bitnami.com/{scope}");
-        [old.before, context.after()].iter().all(|side| annotation(side, &key) == "true")
-    };
+    let has_scope = |scope| has_scope(old.before, scope) && has_scope(context.after(), scope);
     let is_same_namespace = old.id.namespace == context.case.id.namespace;
     if !(has_scope("cluster-wide") || is_same_namespace && has_scope("namespace-wide")) {
         let says = format!(
@@ -52,4 +49,30 @@ fn check_rename(context: &RuleContext<'_>, out: &mut Findings) {
         );
         out.add(OUTAGE, POSSIBLE, "sealed.renamed", says);
     }
+}
+
+/// `kubeseal` writes the name that it seals for into the template, where Kustomize does not change it.
+fn check_template(context: &RuleContext<'_>, out: &mut Findings) {
+    let sealed = context.after();
+    if has_scope(sealed, "cluster-wide") {
+        return;
+    }
+    let bound_fields: &[&str] =
+        if has_scope(sealed, "namespace-wide") { &["namespace"] } else { &["namespace", "name"] };
+    for field in bound_fields {
+        let own = text(sealed, &format!("/metadata/{field}"));
+        let sealed_for = text(sealed, &format!("/spec/template/metadata/{field}"));
+        if !own.is_empty() && !sealed_for.is_empty() && own != sealed_for {
+            let says = format!(
+                "its template has the {field} {}; if it was sealed for that, it cannot be decrypted",
+                quote::name(sealed_for)
+            );
+            out.add(ADDITIVE, POSSIBLE, "sealed.other-name", says);
+            return out.leave_to_people();
+        }
+    }
+}
+
+fn has_scope(sealed: &Value, scope: &str) -> bool {
+    annotation(sealed, &format!("sealedsecrets.bitnami.com/{scope}")) == "true"
 }

@@ -7,7 +7,7 @@ use countersign_manifest::document::effect::Edge;
 use super::Evidence;
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::Graph;
-use crate::objects::facts::missing_references::may_be_created;
+use crate::objects::facts::possible_creators::may_be_created;
 use crate::objects::facts::properties::binding_subjects;
 use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{id, service_account, template};

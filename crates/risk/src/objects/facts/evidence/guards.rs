@@ -9,7 +9,7 @@ use super::restrictions::{selection, visible_workloads};
 use super::{Evidence, has_unseen_pods, may_run_pods};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node};
-use crate::objects::facts::missing_references::{has_rendered_applications, is_application};
+use crate::objects::facts::possible_creators::{has_rendered_applications, is_application};
 use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{has_text, is_stateful, list, text};
 

@@ -15,7 +15,7 @@ use crate::objects::class::rule_context::RuleContext;
 use crate::objects::facts::Side;
 use crate::objects::object_fields::{list, members};
 
-/// Further combinations of a peer and a port count as differences, which bounds the work.
+/// Further combinations of a peer and a port count as possible differences, which bounds the work.
 const MAX_PERMISSIONS: usize = 2_000;
 /// The fields of a part that has no rules which deny.
 const PLAIN_FIELDS: [&str; 7] = [
@@ -131,10 +131,12 @@ pub(in crate::objects::class) struct Comparison<'p> {
 pub(in crate::objects::class) struct Surplus {
     /// Some traffic certainly is. The text names its port, if it has one.
     pub(in crate::objects::class) certain: Option<String>,
-    /// Some may be, because a rule has settings that are not compared.
+    /// Some may be, because a rule has settings that are not compared, or too many combinations.
     pub(in crate::objects::class) is_possible: bool,
-    /// Some of either sort is with any address.
+    /// Some that certainly is, is with any address.
     pub(in crate::objects::class) includes_world: bool,
+    /// Some that may be, is with any address.
+    pub(in crate::objects::class) may_include_world: bool,
 }
 
 impl Surplus {
@@ -176,6 +178,7 @@ impl<'p> Comparison<'p> {
             others.iter().copied().partition(|rule| rule.is_compared());
         let allowed = first_permissions(&compared);
         let perhaps_allowed = first_permissions(&uncompared);
+        let is_cut = allowed.len().max(perhaps_allowed.len()) == MAX_PERMISSIONS;
 
         let mut surplus = Surplus::default();
         let mut budget = MAX_PERMISSIONS;
@@ -184,17 +187,20 @@ impl<'p> Comparison<'p> {
             surplus.is_possible |= !is_compared;
             for asked in rule.permissions() {
                 if budget == 0 {
-                    return Surplus { is_possible: true, includes_world: true, ..surplus };
+                    surplus.is_possible = true;
+                    surplus.may_include_world |= rule.is_for_world();
+                    break;
                 }
                 budget -= 1;
                 if is_compared && is_among(&asked, &allowed) {
                     continue;
                 }
-                surplus.includes_world |= asked.is_for_world();
-                if !is_compared || is_among(&asked, &perhaps_allowed) {
+                if !is_compared || is_cut || is_among(&asked, &perhaps_allowed) {
                     surplus.is_possible = true;
-                } else if surplus.certain.is_none() {
-                    surplus.certain = Some(asked.describe_port());
+                    surplus.may_include_world |= asked.is_for_world();
+                } else {
+                    surplus.certain.get_or_insert_with(|| asked.describe_port());
+                    surplus.includes_world |= asked.is_for_world();
                 }
             }
         }

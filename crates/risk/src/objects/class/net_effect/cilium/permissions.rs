@@ -101,6 +101,10 @@ impl<'p> Rule<'p> {
         peers
     }
 
+    pub(super) fn is_for_world(self) -> bool {
+        self.peers().into_iter().any(Peer::is_world)
+    }
+
     fn ports(self) -> Vec<Port<'p>> {
         let mut ports = Vec::new();
         for entry in list(self.body, "/toPorts") {

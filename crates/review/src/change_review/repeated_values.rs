@@ -1,0 +1,72 @@
+//! Leaves out a value of a release if a row below it has the same edit as a rendered field.
+
+use std::collections::HashMap;
+
+use countersign_manifest::image::Image;
+
+use super::object::Part;
+use super::rows::Row;
+use crate::field_change::FieldView;
+
+/// Where a HelmRelease and an Application have the values of a chart.
+const VALUES: [&str; 2] = ["/spec/values/", "/spec/source/helm/valuesObject/"];
+
+/// What a value and the field that it becomes have in common.
+#[derive(PartialEq, Eq, Hash)]
+struct Setting {
+    /// The last part of the label, such as `memory` or the name of a variable.
+    name: String,
+    before: Option<String>,
+    after: Option<String>,
+}
+
+/// Takes nested rows. A value stays unless each equal edit has a field of its own, since the chart may
+/// ignore one of them.
+pub(super) fn drop_from_releases(rows: &mut [Row]) {
+    for release in rows.chunk_by_mut(|_, next| next.is_nested) {
+        let Some((heading, objects)) = release.split_first_mut() else { continue };
+        let everywhere = objects.iter().filter(|row| row.plans == heading.plans);
+        let fields = everywhere.flat_map(|row| row.description.fields());
+        let rendered = count(fields.flat_map(|field| [setting(field), image_tag(field)]).flatten());
+        let written = count(heading.description.fields().filter_map(value));
+        let is_repeated = |part: &Part| {
+            part.field().and_then(value).is_some_and(|own| rendered.get(&own) >= written.get(&own))
+        };
+        heading.description.parts.retain(|part| !is_repeated(part));
+    }
+}
+
+fn count(settings: impl Iterator<Item = Setting>) -> HashMap<Setting, usize> {
+    let mut counts = HashMap::new();
+    for setting in settings {
+        *counts.entry(setting).or_default() += 1;
+    }
+    counts
+}
+
+fn value(field: &FieldView) -> Option<Setting> {
+    let is_value = VALUES.iter().any(|start| field.path.as_str().starts_with(start));
+    setting(field).filter(|_| is_value)
+}
+
+/// `None` for a text.
+fn setting(field: &FieldView) -> Option<Setting> {
+    let label = field.label.strip_suffix(".value").unwrap_or(&field.label);
+    let name = label.rsplit(['.', '[', ']']).find(|part| !part.is_empty())?.to_owned();
+    let [before, after] = [&field.before, &field.after].map(|side| side.as_deref().map(bare));
+    (!field.is_text && before != after).then_some(Setting { name, before, after })
+}
+
+/// A chart turns a number into a text, and the value of a variable into an item of `env`.
+fn bare(value: &str) -> String {
+    let of_variable = value.strip_prefix("{value: ").and_then(|rest| rest.strip_suffix('}'));
+    of_variable.unwrap_or(value).trim_matches('"').to_owned()
+}
+
+/// Charts have the version of an image as a value of its own.
+fn image_tag(field: &FieldView) -> Option<Setting> {
+    let image = setting(field).filter(|_| field.is_image())?;
+    let [before, after] =
+        [image.before?, image.after?].map(|text| Image::parse(&text).version.map(str::to_owned));
+    Some(Setting { name: "tag".to_owned(), before, after })
+}

@@ -1,0 +1,214 @@
+//! A review says what Flux and Argo CD do with an object, where that is not a plain apply.
+
+use super::WEB;
+use super::diff::{CLAIM, FLUX, with_programs, without_project};
+use super::nothing_invented::{CHART, application, review};
+use crate::team::requests::team::config_map;
+
+#[test]
+fn an_edit_that_argo_cd_ignores_is_only_a_possible_outage() {
+    for (rule, is_ignored) in [
+        ("group: apps, kind: Deployment", true),
+        ("group: '*', kind: '*', name: web", true),
+        ("kind: Deployment", false),
+        ("group: apps, kind: Deployment, namespace: other", false),
+    ] {
+        let ignoring =
+            format!("spec: {{ignoreDifferences: [{{{rule}, jsonPointers: [/spec/replicas]}}], ");
+        let root = application("path: app").replace("spec: {", &ignoring);
+        let team = without_project(&[("root/app.yaml", &root), ("app/web.yaml", WEB)]);
+        let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' app/web.yaml");
+        assert_eq!(text.starts_with("OUTAGE (possible)"), is_ignored, "{rule}: {text}");
+        assert_eq!(text.contains("only in a later sync"), is_ignored, "{rule}: {text}");
+        // Another object or field starts a sync.
+        team.write("app/a.yaml", &config_map("a"));
+        for edit in ["true", "rm app/a.yaml; sed -i s/web:1/web:2/ app/web.yaml"] {
+            let text = review(&team, edit);
+            assert!(text.starts_with("OUTAGE:"), "{rule}: {text}");
+        }
+    }
+}
+
+#[test]
+fn an_ignored_field_softens_only_its_own_alarm_and_is_not_refused() {
+    let ignoring = "spec: {syncPolicy: {syncOptions: [RespectIgnoreDifferences=true]}, \
+        ignoreDifferences: [{group: '*', kind: '*', jsonPointers: [/metadata/labels], \
+        jqPathExpressions: [.spec.replicas, .spec.storageClassName]}], ";
+    let root = application("path: app").replace("spec: {", ignoring);
+    let claim = CLAIM.replace("spec: {", "spec: {storageClassName: slow, ");
+    let team = without_project(&[
+        ("root/app.yaml", &root),
+        ("app/web.yaml", WEB),
+        ("app/claim.yaml", &claim),
+    ]);
+    for (edits, start) in [
+        ("-e 's/replicas: 2/replicas: 0/' -e s/web:1/web:2/", "OUTAGE (possible)"),
+        ("-e s/slow/fast/ -e s/1Gi/2Gi/", "DATA-LOSS (possible): changes"),
+        ("-e s/slow/fast/ -e s/WriteOnce/WriteMany/", "WILL NOT APPLY"),
+    ] {
+        let text = review(&team, &format!("git checkout -q .; sed -i {edits} app/*"));
+        assert!(text.starts_with(start) && text.contains("is not updated by Argo CD"), "{text}");
+        assert!(!text.contains("storageClassName: is immutable"), "{text}");
+    }
+    team.ok("git checkout -q .; sed -i 's|/metadata/labels|/spec/template/spec/containers/0/image|' root/app.yaml; git commit -qam image");
+    let text = review(
+        &team,
+        "sed -i -e s/web:1/web:2/ -e 's/replicas: 2/replicas: 2\\n  minReadySeconds: 5/' app/web.yaml",
+    );
+    assert!(text.contains("image is not updated") && !text.contains("restart"), "{text}");
+}
+
+#[test]
+fn an_object_that_flux_only_creates_is_not_restarted() {
+    for (value, is_updated) in [("IfNotPresent", false), ("ignore", false), ("Merge", true)] {
+        let labels =
+            format!("namespace: shop, labels: {{kustomize.toolkit.fluxcd.io/ssa: {value}}}");
+        let web = WEB.replace("namespace: shop", &labels);
+        let team = without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", &web)]);
+        let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+        assert_eq!(text.contains("restarts"), is_updated, "{text}");
+        assert_eq!(text.contains("Flux does not update it"), !is_updated, "{text}");
+        let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' app/web.yaml");
+        assert_eq!(text.starts_with("OUTAGE (possible)"), !is_updated, "{text}");
+    }
+}
+
+#[test]
+fn helm_updates_an_object_whatever_it_says_to_kustomizations() {
+    let labels = "namespace: shop, labels: {kustomize.toolkit.fluxcd.io/ssa: Ignore}";
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: flux-system}\n\
+        spec: {chart: {spec: {chart: web, sourceRef: {kind: GitRepository, name: flux-system}}}}\n";
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/release.yaml", release),
+        ("web/Chart.yaml", CHART),
+        ("web/templates/web.yaml", &WEB.replace("namespace: shop", labels)),
+    ]);
+    let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' web/templates/web.yaml");
+    assert!(text.starts_with("OUTAGE:") && !text.contains("does not update"), "{text}");
+}
+
+#[test]
+fn an_expression_that_flux_cannot_substitute_breaks_the_build() {
+    let root = FLUX.replace("spec: {", "spec: {postBuild: {substitute: {A: a}}, ");
+    let team = without_project(&[("cluster/app.yaml", &root), ("app/a.yaml", &config_map("a"))]);
+    team.write("app/a.yaml", &config_map("a").replace("one", "'${LIST[0]}'"));
+    team.says(&with_programs("cs -q diff"), 1, "BROKEN");
+    let text = review(&team, "sed -i 's/[$]/$$/' app/a.yaml");
+    assert!(text.contains("${LIST[0]}") && text.contains("Policies pass"), "{text}");
+}
+
+#[test]
+fn a_variable_that_was_unset_before_is_not_blamed_on_the_change() {
+    let root = FLUX.replace("spec: {", "spec: {postBuild: {substitute: {A: a}}, ");
+    let team = without_project(&[("cluster/app.yaml", &root), ("app/a.yaml", &config_map("a"))]);
+    let text = review(&team, "sed -i 's/one/\"one-${B}\"/' app/a.yaml");
+    assert!(text.contains("A variable is not set.\n"), "{text}");
+    let text = review(&team, "git commit -qam variable; sed -i s/one/two/ app/a.yaml");
+    assert!(text.contains("A variable is not set, as before.\n"), "{text}");
+}
+
+#[test]
+fn a_change_of_a_suspended_application_is_said_to_wait() {
+    let suspended = FLUX.replace("prune: true", "prune: true, suspend: true");
+    let team = without_project(&[("cluster/app.yaml", &suspended), ("app/web.yaml", WEB)]);
+    let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+    assert!(text.contains("only when it is resumed"), "{text}");
+    let text = review(&team, "sed -i 's/, suspend: true//' cluster/app.yaml");
+    assert!(!text.contains("only when it is resumed"), "{text}");
+}
+
+#[test]
+fn a_release_that_is_installed_anew_has_no_immutable_field() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}
+spec: {chart: {spec: {chart: ./old, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}}\n";
+    let chart = |name: &str| format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n");
+    let team = without_project(&[
+        ("cluster/release.yaml", release),
+        ("cluster/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("old/Chart.yaml", &chart("old")),
+        ("old/templates/web.yaml", WEB),
+        ("new/Chart.yaml", &chart("new")),
+        ("new/templates/web.yaml", &WEB.replace("app: web", "app: shop")),
+    ]);
+    let text = review(&team, "sed -i 's|./old|./new|' cluster/release.yaml");
+    assert!(text.contains("Flux uninstalls") && text.contains("selector"), "{text}");
+    for claim in ["WILL NOT APPLY", "refused", "must be deleted first"] {
+        assert!(!text.contains(claim), "{text}");
+    }
+}
+
+#[test]
+fn argo_cd_prunes_only_a_definition_that_brings_its_label() {
+    for (labels, is_pruned) in [("{}", false), ("{app.kubernetes.io/instance: app}", true)] {
+        let definition = format!(
+            "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition
+metadata: {{name: bots.bots.example, labels: {labels}}}
+spec: {{group: bots.example, scope: Namespaced, names: {{kind: Bot, plural: bots}}}}\n"
+        );
+        let team = without_project(&[
+            ("root/app.yaml", &application("path: app")),
+            ("app/bots.yaml", &definition),
+            ("app/web.yaml", WEB),
+        ]);
+        let text = review(&team, "rm app/bots.yaml");
+        assert_eq!(text.contains("DENIED"), is_pruned, "{text}");
+        assert_eq!(text.contains("does not track definitions"), !is_pruned, "{text}");
+    }
+}
+
+#[test]
+fn argo_cd_refuses_an_unknown_field_only_in_a_server_side_apply() {
+    let by_client = application("path: app");
+    let by_server =
+        by_client.replace("spec: {", "spec: {syncPolicy: {syncOptions: [ServerSideApply=true]}, ");
+    let typo = "sed -i 's/replicas: 2/replicas: 2\\n  minReadySecond: 5/' app/web.yaml";
+    for (root, is_dropped) in [(by_client.as_str(), true), (&by_server, false), (FLUX, false)] {
+        let team = without_project(&[("root/app.yaml", root), ("app/web.yaml", WEB)]);
+        let text = review(&team, typo);
+        assert!(text.starts_with(if is_dropped { "INVALID" } else { "WILL NOT APPLY" }), "{text}");
+        assert_eq!(text.contains("which Argo CD drops"), is_dropped, "{text}");
+        assert_eq!(text.contains("will be refused"), !is_dropped, "{text}");
+        assert!(text.contains("DENIED by policy will_not_apply"), "{text}");
+
+        let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' app/web.yaml");
+        assert_eq!(text.starts_with("OUTAGE"), is_dropped, "{text}");
+        let text = review(&team, "sed -i 's/replicas: 0/replicas: none/' app/web.yaml");
+        assert!(text.starts_with("WILL NOT APPLY"), "{text}");
+    }
+}
+
+#[test]
+fn values_from_a_source_without_its_ref_break_the_build_before_any_download() {
+    let chart = "apiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {name: app, namespace: argocd}
+spec:
+  destination: {namespace: shop}
+  sources:
+  - {repoURL: 'https://charts.example', chart: web, targetRevision: 1.0.0, helm: {valueFiles: [$git/values.yaml]}}
+  - {repoURL: 'https://git.example/shop', ref: git}\n";
+    let team = without_project(&[("root/app.yaml", chart), ("values.yaml", "size: small\n")]);
+    let text = review(&team, "sed -i s/1.0.0/1.1.0/ root/app.yaml");
+    assert!(!text.contains("BROKEN"), "{text}");
+    let edit = "sed -i 's/ref: git/ref: values/' root/app.yaml; cs -q diff || true";
+    let text = team.ok(&with_programs(edit));
+    assert!(text.starts_with("BROKEN") && text.contains("no source has `ref: git`"), "{text}");
+}
+
+#[test]
+fn a_new_kustomization_shows_only_the_patches_that_the_change_writes() {
+    let patches = "patches: [{target: {kind: Deployment}, patch: '- {op: add, path: /spec/paused, value: true}'}], ";
+    let patched = FLUX.replace("spec: {", &format!("spec: {{{patches}"));
+    let team = without_project(&[
+        ("cluster/kustomization.yaml", "resources: [other.yaml]\n"),
+        ("cluster/other.yaml", &FLUX.replace("app,", "other,")),
+        ("cluster/app.yaml", &patched),
+        ("other/a.yaml", &config_map("a")),
+        ("app/web.yaml", WEB),
+    ]);
+    let text =
+        review(&team, "echo 'resources: [other.yaml, app.yaml]' >cluster/kustomization.yaml");
+    assert!(text.contains("patches: 1 (") && text.contains("+ paused  true"), "{text}");
+    let text = review(&team, "sed -i 's/value: true/value: false/' cluster/app.yaml");
+    assert!(!text.contains("patches: 1 (") && text.contains("op: add"), "{text}");
+}
