@@ -193,11 +193,15 @@ guarded contains [guard, id] if {
 # In a stack a protection refers to what it protects, and not the other way round.
 of_stack(edge) if startswith(edge.from, "cloudformation/")
 
+# A webhook does not protect its server, and must not outlive it.
+is_webhook_server(edge) if edge.by == "callback"
+
 # A stack that goes cannot leave anything for a plan of its own.
 guarded contains [guard, id] if {
 	not lib.stack_goes
 	some edge in input.effect.facts.edges
 	edge.from in guards
+	not is_webhook_server(edge)
 	removed[edge.to]
 	guard := edge.from
 	id := edge.to

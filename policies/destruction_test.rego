@@ -213,6 +213,11 @@ test_it_does_not_matter_who_refers_to_whom if {
 	fixtures.ids(destruction.deny) == {"guard_and_guarded"} with input as plan
 }
 
+test_a_webhook_removed_with_its_server_passes if {
+	plan := guarded({"from": budget.id, "to": "apps/Deployment/shop/web", "by": "callback"}, ["delete"])
+	count(destruction.deny) == 0 with input as plan
+}
+
 test_a_protection_removed_alone_passes if {
 	plan := guarded({"from": "apps/Deployment/shop/web", "to": budget.id}, ["update"])
 	count(destruction.deny) == 0 with input as plan

@@ -212,3 +212,37 @@ fn a_new_kustomization_shows_only_the_patches_that_the_change_writes() {
     let text = review(&team, "sed -i 's/value: true/value: false/' cluster/app.yaml");
     assert!(!text.contains("patches: 1 (") && text.contains("op: add"), "{text}");
 }
+
+#[test]
+fn an_uninstalled_release_deletes_no_hook_and_names_what_waits_for_it() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}
+spec: {chart: {spec: {chart: ./chart, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}}\n";
+    let labels = "labels: {heritage: Helm, release: web}";
+    let hook = format!(
+        "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role
+metadata: {{name: '{{{{ .Release.Name }}}}-setup', {labels}, annotations: {{helm.sh/hook: pre-install}}}}\n"
+    );
+    let secret = format!(
+        "apiVersion: v1\nkind: Secret\nmetadata: {{name: a, {labels}}}\nstringData: {{a: b}}\n"
+    );
+    let waiting =
+        FLUX.replace("app,", "other,").replace("spec: {", "spec: {dependsOn: [{name: app}], ");
+    let team = without_project(&[
+        ("cluster/kustomization.yaml", "resources:\n- app.yaml\n- other.yaml\n"),
+        ("cluster/app.yaml", FLUX),
+        ("cluster/other.yaml", &waiting),
+        ("other/a.yaml", &config_map("a")),
+        ("app/release.yaml", release),
+        ("chart/Chart.yaml", CHART),
+        ("chart/templates/web.yaml", WEB),
+        ("chart/templates/hook.yaml", &hook),
+        ("chart/templates/secret.yaml", &secret),
+    ]);
+    let text = review(&team, "sed -i /app.yaml/d cluster/kustomization.yaml");
+    assert!(text.starts_with("OUTAGE: deletes Deployment"), "{text}");
+    assert!(
+        text.contains("is a hook, so it is not pruned") && text.contains("1 to forget"),
+        "{text}"
+    );
+    assert!(text.contains("flux-system/other still refers to it"), "{text}");
+}

@@ -130,3 +130,19 @@ fn a_cluster_may_be_named_like_a_shared_directory() {
     let text = review(&team, "sed -i s/web:1/web:2/ apps/shared/web.yaml");
     assert!(text.contains("~ Deployment shop/web"), "{text}");
 }
+
+#[test]
+fn a_leftover_definition_of_an_application_is_no_cluster() {
+    for (directory, is_cluster) in [("leftover/app", false), ("sites/edge", true)] {
+        let team = without_project(&[
+            ("cluster/app.yaml", FLUX),
+            ("cluster/other.yaml", &FLUX.replace("app,", "other,")),
+            (&format!("{directory}/ks.yaml"), FLUX),
+            ("other/a.yaml", &config_map("a")),
+            ("app/web.yaml", WEB),
+        ]);
+        let text = review(&team, "sed -i s/web:1/web:2/ app/web.yaml");
+        let wanted = if is_cluster { "Plan: 2 to change" } else { "Plan: 1 to change" };
+        assert!(text.contains(wanted), "{text}");
+    }
+}

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Certainty, Class, Facts, Step};
-use countersign_risk::objects::assessment::{Assessment, ChangeView, Reason};
+use countersign_risk::objects::assessment::{Assessment, ChangeView, LOST_REFERENCE_RULE, Reason};
 use countersign_risk::objects::class;
 use serde_json::Value;
 
@@ -54,7 +54,7 @@ pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &
             continue;
         }
         match Listed::of(change.before) {
-            Some(_) if change.after.is_null() => *assessment = removed_application(),
+            Some(_) if change.after.is_null() => list_removal(assessment),
             Some(listed) => guesses::drop_guesses(change, listed, assessment),
             None if change.after.is_null() => guesses::admit_unknown_contents(change, assessment),
             None => guesses::admit_unknown_pruning(change, changes, assessment),
@@ -94,6 +94,14 @@ fn reason(class: Class, certainty: Certainty, rule: &str, says: &str) -> Reason 
 fn removed_application() -> Assessment {
     let says = "the plan lists what goes with it";
     assessment(Class::Mutating, Certainty::Certain, "gitops.removed", says)
+}
+
+/// The other changes have the class of what goes. But none of them tells of an application that waits for this one.
+fn list_removal(assessment: &mut Assessment) {
+    let old = std::mem::replace(assessment, removed_application());
+    let lost = old.reasons.into_iter().filter(|reason| reason.rule == LOST_REFERENCE_RULE);
+    let (class, certainty) = (assessment.class, assessment.certainty);
+    assessment.reasons.extend(lost.map(|reason| Reason { class, certainty, ..reason }));
 }
 
 fn as_deletion<'a>(change: &ChangeView<'a>) -> ChangeView<'a> {

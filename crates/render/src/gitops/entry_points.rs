@@ -143,6 +143,20 @@ impl Deployment {
             && self.nodes.iter().all(|own| deployed.contains(&own.application.id()))
     }
 
+    /// Whether it is only another definition of applications that `other` deploys, in a directory that is
+    /// named after one of them. That of a second cluster is named after the cluster.
+    fn is_stray_definition(&self, other: &Self) -> bool {
+        let (parent, name) = split(self.entry.path.as_str());
+        let directory = if object::is_manifest_name(name) { split(parent).1 } else { name };
+        let mut listed = self.nodes.iter().filter(|node| node.application.parent == Some(0));
+        let is_deployed = |own: &Node| {
+            other.nodes.iter().any(|node| node.application.id() == own.application.id())
+        };
+        self.nodes.len() < other.nodes.len()
+            && listed.clone().any(|node| node.application.name() == directory)
+            && listed.all(is_deployed)
+    }
+
     fn deploys_own_files(&self) -> bool {
         let mut applications =
             self.nodes.iter().filter(|node| node.application.kind != Kind::EntryPoint);
@@ -289,6 +303,7 @@ impl Engine {
                 deployment.is_copy_of(other, project)
                     || deployment.is_part_of(other, project)
                     || deployment.lists_parts_of(other)
+                    || deployment.is_stray_definition(other)
             })
         });
         for (entry, deployment, _) in chosen {

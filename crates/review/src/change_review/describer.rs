@@ -106,7 +106,6 @@ impl<'d> Describer<'d> {
             }
         }
         let is_dropped_hook = item.verb == Verb::Delete
-            && matches!(item.id.kind.as_str(), "ConfigMap" | "Job")
             && item.class < Class::Outage
             && hooks::runs_as_hook(self.page.plan, &change);
         if is_dropped_hook && description.risk.flags.is_empty() {

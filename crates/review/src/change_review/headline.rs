@@ -10,7 +10,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::edits::Edit;
 use super::headline_gaps::{gap_sentence, unrendered_edits, unrendered_environments, without_rows};
-use super::new_versions::{chart_upgrade, new_images, shared_value};
+use super::new_versions::{beside_alarm, chart_upgrade, new_images, shared_value};
 use super::object::{ObjectChange, Restart};
 use super::opening::{Opening, about_one, danger, plans_where};
 use super::places::{Placed, Places, PlanSet};
@@ -172,8 +172,10 @@ pub(crate) fn headline(
     // These are added as far as they fit.
     let sentences = if alarm.is_some() {
         line.extend(reach);
-        let upgrade = chart_upgrade(plans, &entries, edits)
-            .map(|upgrade| beside_alarm(upgrade.action, room.saturating_sub(width(&line))));
+        let upgrade =
+            chart_upgrade(plans, &entries, edits).or_else(|| new_images(&entries)).map(|upgrade| {
+                beside_alarm(capitalize(upgrade.action), room.saturating_sub(width(&line)))
+            });
         // Beside a danger, other dangers matter more than restarts.
         vec![upgrade, others, restarts]
     } else {
@@ -355,17 +357,6 @@ fn first_sentence(opening: &Opening, has_alarm: bool, places: &Places, room: usi
         Some(action) if width(&shorter) > room => without_groups(sentence(action)),
         Some(_) | None => shorter,
     }
-}
-
-/// ` Chart web 1.4 -> 1.5.`, without the name if that does not fit.
-fn beside_alarm(upgrade: Line, room: usize) -> Line {
-    let mut line = [vec![Span::text(" ")], capitalize(upgrade), vec![Span::text(".")]].concat();
-    let name = line.iter().position(|span| !matches!(span, Span::Text(_)));
-    if let Some(name) = name.filter(|_| width(&line) > room) {
-        // With the blank that follows it.
-        line.drain(name..=name + 1);
-    }
-    line
 }
 
 fn without_namespaces(line: &[Span]) -> Line {

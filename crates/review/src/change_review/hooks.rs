@@ -40,12 +40,14 @@ fn is_rendered_by_helm(plan: &PlanDocument, change: &Change) -> bool {
     let Some(release) = release_label(change) else { return false };
     let sources = &plan.proposal.sources;
     let mut changes = plan.effect.changes.iter();
-    let edits_release =
-        changes.any(|other| release_name(other).is_some_and(|name| name == release));
+    let of_release = changes.find(|other| release_name(other).is_some_and(|name| name == release));
+    if of_release.is_some_and(|other| other.after.is_null()) && target.is_entry_point() {
+        return !sources.iter().any(|edit| removes_word(edit, &change.id.name));
+    }
     let edits_only_chart = !sources.is_empty() && sources.iter().all(is_of_chart);
     target.is_text()
         && target.unrendered_folder().is_none()
-        && (edits_release || edits_only_chart)
+        && (of_release.is_some() || edits_only_chart)
         && !sources.iter().any(|edit| may_drop_manifest(edit, &change.id.name))
 }
 
@@ -57,8 +59,15 @@ fn is_of_chart(edit: &SourceEdit) -> bool {
 /// template hardly does.
 fn may_drop_manifest(edit: &SourceEdit, name: &str) -> bool {
     let is_kustomization = edit.path.to_ascii_lowercase().contains("kustomization");
+    (is_kustomization && removed_lines(edit).next().is_some()) || removes_word(edit, name)
+}
+
+fn removes_word(edit: &SourceEdit, name: &str) -> bool {
+    let separators = [' ', '"', '\'', ',', '}', '\r', '\n'];
+    removed_lines(edit).flat_map(|line| line.split(separators)).any(|word| word == name)
+}
+
+fn removed_lines(edit: &SourceEdit) -> impl Iterator<Item = &str> {
     let lines = edit.hunks().into_iter().flatten().flat_map(|hunk| hunk.lines);
-    let removed = lines.filter(|line| !line.is_new()).filter_map(SourceLine::visible);
-    let mut words = removed.flat_map(|line| line.split([' ', '"', '\'', ',', '}', '\r', '\n']));
-    words.any(|word| is_kustomization || word == name)
+    lines.filter(|line| !line.is_new()).filter_map(SourceLine::visible)
 }

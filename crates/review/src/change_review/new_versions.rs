@@ -10,6 +10,7 @@ use countersign_plan::diff::Side;
 use super::comments::without_comment;
 use super::edits::Edit;
 use super::group_by;
+use super::headline::width;
 use super::object::ObjectChange;
 use super::opening::{MAX_FIELD_BYTES, Opening, short_label};
 use super::places::PlanSet;
@@ -63,6 +64,18 @@ pub(super) fn chart_upgrade(
         }
     }
     Some(Opening { action, brief_action: None, plans, told })
+}
+
+/// ` Chart web 1.4 -> 1.5.`, without the name if that does not fit.
+pub(super) fn beside_alarm(upgrade: Line, room: usize) -> Line {
+    let mut line = [vec![Span::text(" ")], upgrade, vec![Span::text(".")]].concat();
+    let name = line.iter().position(|span| !matches!(span, Span::Text(_)));
+    let has_versions = line.contains(&Span::text(" -> "));
+    if let Some(name) = name.filter(|_| has_versions && width(&line) > room) {
+        // With the blank that follows it.
+        line.drain(name..=name + 1);
+    }
+    line
 }
 
 /// Whether an object changes in nothing but this version.

@@ -185,7 +185,7 @@ pub(crate) struct ObjectChange {
     pub(crate) is_refused: bool,
     /// Whether it may not happen at all.
     pub(crate) is_conditional: bool,
-    /// Whether it is a Job that leaves the hooks of a release. Nothing deletes its last run.
+    /// Whether it leaves the hooks of a release. Nothing deletes what its last run has left.
     pub(super) is_dropped_hook: bool,
     /// Whether it has values that are random, and so differ between any two builds.
     pub(crate) has_varying_values: bool,

@@ -7,6 +7,7 @@ use countersign_manifest::document::effect::{ApplyError, Certainty, Class};
 use super::object::{Description, Mark, ObjectChange, Part, Risk};
 use super::places::PlanSet;
 use super::plan_changes::PlanChanges;
+use super::releases::release_label;
 use super::rows::Entry;
 use super::{new_object, refusals, renames};
 use crate::built::{self, Story};
@@ -51,8 +52,7 @@ pub(super) fn danger(
     let has_danger = entries.iter().any(|entry| entry.first.description.risk.is_dangerous());
     // An object that only loses an unknown field has all its other effects.
     let worst = match if only_drops_fields && has_danger { 0 } else { error_count } {
-        // An outage that is certain says more than a deletion about which nothing is known.
-        0 if entries.first()?.first.description.risk.word == Some(labels::UNEXAMINED_DELETION) => {
+        0 if may_be_no_loss(entries.first()?.first) => {
             let outage = position_where(|object| {
                 object.description.risk.class == Class::Outage
                     && object.change.certainty == Certainty::Certain
@@ -122,6 +122,15 @@ pub(super) fn danger(
         (None, None) => (labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase(), worst),
     };
     Some((word, about_one(position, entries)?))
+}
+
+/// Whether nothing is known about a deletion, or it is of a Secret that a chart can render again. An outage
+/// that is certain says more.
+fn may_be_no_loss(object: &ObjectChange) -> bool {
+    let Risk { word, is_only_possible, .. } = object.description.risk;
+    let is_secret_of_chart =
+        object.change.resource.is_secret() && release_label(&object.change).is_some();
+    word == Some(labels::UNEXAMINED_DELETION) || (is_secret_of_chart && is_only_possible)
 }
 
 /// What happens to one object: `deletes Service shop/web`.

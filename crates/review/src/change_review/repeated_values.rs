@@ -49,12 +49,11 @@ fn value(field: &FieldView) -> Option<Setting> {
     setting(field).filter(|_| is_value)
 }
 
-/// `None` for a text.
 fn setting(field: &FieldView) -> Option<Setting> {
     let label = field.label.strip_suffix(".value").unwrap_or(&field.label);
     let name = label.rsplit(['.', '[', ']']).find(|part| !part.is_empty())?.to_owned();
     let [before, after] = [&field.before, &field.after].map(|side| side.as_deref().map(bare));
-    (!field.is_text && before != after).then_some(Setting { name, before, after })
+    (before != after).then_some(Setting { name, before, after })
 }
 
 /// A chart turns a number into a text, and the value of a variable into an item of `env`.

@@ -1,7 +1,7 @@
 //! Says equal things once: a change that several plans have, objects that change alike, and a field
 //! that different changes share.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
@@ -162,12 +162,22 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
         let alone = entry.first.renamed_to.as_ref().map(|_| &entry.id);
         remaining.push(((rest, &entry.plans, alone), *entry));
     }
+    let by_effects = group_by(remaining.iter().map(|((rest, ..), entry)| (&rest.effects, *entry)));
+    let by_effects = HashMap::<_, _>::from_iter(by_effects);
     let mut own_rows = Vec::new();
-    for ((rest, ..), members) in group_by(remaining) {
-        let own = row(&members, rest, places);
-        match shared_rows.iter_mut().find(|shared| only_adds_effects(&own, shared)) {
-            Some(shared) => shared.description.effects.push(effects_with_names(own)),
-            None => own_rows.push(own),
+    for ((rest, ..), members) in group_by(remaining.iter().map(|(key, entry)| (key, *entry))) {
+        let own = row(&members, rest.clone(), places);
+        let Some(shared) = shared_rows.iter_mut().find(|shared| only_adds_effects(&own, shared))
+        else {
+            own_rows.push(own);
+            continue;
+        };
+        // Objects with rows of their own may have these effects too.
+        let mut affected = by_effects.get(&rest.effects).cloned().unwrap_or_default();
+        affected.retain(|entry| is_in_row(&entry.first.numbers, &entry.plans, shared));
+        let effects = effects_with_names(row(&affected, rest.clone(), places));
+        if !shared.description.effects.contains(&effects) {
+            shared.description.effects.push(effects);
         }
     }
     let mut rows = shared_rows;
@@ -180,8 +190,11 @@ pub(crate) fn rows(entries: &[Entry<'_>], places: &Places, detail: Detail) -> Ve
 fn only_adds_effects(row: &Row, shared: &Row) -> bool {
     row.description.parts.is_empty()
         && row.description.risk.tags().is_empty()
-        && row.plans == shared.plans
-        && row.numbers.iter().all(|number| shared.numbers.contains(number))
+        && is_in_row(&row.numbers, &row.plans, shared)
+}
+
+fn is_in_row(numbers: &[usize], plans: &PlanSet, row: &Row) -> bool {
+    *plans == row.plans && numbers.iter().all(|number| row.numbers.contains(number))
 }
 
 /// `its only pod is down while it restarts (StatefulSet shop/db)`. Several objects are only counted,

@@ -74,6 +74,8 @@ pub struct Reason {
 
 /// The rule for a field below one that a rule file lists as harmless.
 pub(crate) const PRESUMED_RULE: &str = "custom.presumed";
+/// The rule for a deleted object that another one still names.
+pub const LOST_REFERENCE_RULE: &str = "reference.lost";
 
 /// The rule for the deletion of a kind that no rule knows.
 pub(crate) const UNKNOWN_DELETION_RULE: &str = "unknown.delete";

@@ -4,7 +4,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::edited_file;
 
 use super::{definition, replaced_inputs};
-use crate::objects::assessment::{PRESUMED_RULE, UNKNOWN_DELETION_RULE};
+use crate::objects::assessment::{LOST_REFERENCE_RULE, PRESUMED_RULE, UNKNOWN_DELETION_RULE};
 use crate::objects::class::aliases::{
     ADDITIVE, CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -133,6 +133,6 @@ pub(in crate::objects::class) fn evaluate(context: &RuleContext<'_>, out: &mut F
             "{} still refers to it, or to something that it provided",
             quote::object(&edge.from)
         );
-        out.add(OUTAGE, POSSIBLE, "reference.lost", says);
+        out.add(OUTAGE, POSSIBLE, LOST_REFERENCE_RULE, says);
     }
 }

@@ -155,7 +155,11 @@ fn check_added_traffic(
     out: &mut Findings,
 ) {
     if let Some(traffic) = first_beyond(context.after(), earlier, direction) {
-        out.flag(Flag::Exposure, "policy.opened", format!("lets traffic {traffic} through"));
+        out.flag(
+            Flag::Exposure,
+            "policy.opened",
+            format!("lets more traffic through, such as {traffic}"),
+        );
     }
 }
 
