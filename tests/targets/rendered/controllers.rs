@@ -244,5 +244,5 @@ metadata: {{name: '{{{{ .Release.Name }}}}-setup', {labels}, annotations: {{helm
         text.contains("is a hook, so it is not pruned") && text.contains("1 to forget"),
         "{text}"
     );
-    assert!(text.contains("flux-system/other still refers to it"), "{text}");
+    assert!(text.contains("Kustomization other still refers to it"), "{text}");
 }

@@ -454,3 +454,28 @@ spec: {selector: {app: web}, ports: [{port: 80}]}\n";
         assert!(text.starts_with(headline), "{text}");
     }
 }
+
+#[test]
+fn a_text_of_the_values_is_printed_once() {
+    let template =
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {{ toJson .Values.data }}\n";
+    let root = application(
+        "path: chart, helm: {valueFiles: [own-values.yaml], ignoreMissingValueFiles: true}",
+    );
+    let team = without_project(&[
+        ("root/app.yaml", &root),
+        ("chart/Chart.yaml", CHART),
+        ("chart/values.yaml", "data:\n  a: b\n"),
+        ("chart/templates/a.yaml", template),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let folded = "printf '  note: >-\\n    first half\\n    second half\\n' >>chart/values.yaml";
+    let text = review(&team, &format!("{folded}; echo '# a' >>chart/templates/a.yaml"));
+    assert_eq!(text.matches("second half").count(), 1, "{text}");
+
+    let steps = String::from_iter((1..20).map(|step| format!("    echo step{step}x\n")));
+    team.write("chart/own-values.yaml", &format!("unused: 1\ndata:\n  run.sh: |\n{steps}"));
+    let text = review(&team, "git checkout -q .");
+    assert!(text.contains("+unused: 1") && text.contains("18 more lines"), "{text}");
+    assert_eq!(text.matches("step9x").count(), 1, "{text}");
+}

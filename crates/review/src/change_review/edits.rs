@@ -21,7 +21,7 @@ use super::object::{ObjectChange, Part};
 use super::row_values::{MatchedLines, RowValues};
 use super::rows::Entry;
 use super::unread::lacks_old_side;
-use super::{ChangeContext, group_by, moved_lines};
+use super::{ChangeContext, group_by, moved_lines, repeated_texts};
 use crate::masking::PageMasker;
 use crate::span::Span;
 use crate::text_diff::{self, DiffLine, FileDiff};
@@ -374,6 +374,10 @@ pub(super) fn unexplained<'e>(
             if may_publish_secret && reading == Reading::PossibleCause && edit.changes_values() {
                 let note = "\\ Its edits may become a Secret: read them in Git.";
                 shown = vec![DiffLine::Meta(note.to_owned())];
+            }
+            let is_rendered = matches!(reading, Reading::Cause | Reading::PossibleCause);
+            if is_rendered && context.detail == Detail::Folded {
+                shown = repeated_texts::fold(&shown, &values);
             }
             let diff = FileDiff { lines: shown, ..edit.diff.clone() };
             open.push(Edit {

@@ -172,10 +172,11 @@ pub(crate) fn headline(
     // These are added as far as they fit.
     let sentences = if alarm.is_some() {
         line.extend(reach);
-        let upgrade =
-            chart_upgrade(plans, &entries, edits).or_else(|| new_images(&entries)).map(|upgrade| {
-                beside_alarm(capitalize(upgrade.action), room.saturating_sub(width(&line)))
-            });
+        let is_only_danger = count_dangerous(&entries) <= opening.told.len();
+        let left = room.saturating_sub(width(&line));
+        let upgrade = chart_upgrade(plans, &entries, edits)
+            .or_else(|| new_images(&entries).filter(|_| is_only_danger))
+            .map(|upgrade| beside_alarm(capitalize(upgrade.action), left));
         // Beside a danger, other dangers matter more than restarts.
         vec![upgrade, others, restarts]
     } else {

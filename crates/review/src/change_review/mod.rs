@@ -4,6 +4,7 @@
 //! nearly equal become renames, equal changes become one row, and the headline sums up the rows.
 //! The printers only lay out what is here.
 
+mod assignments;
 mod bulk;
 mod comments;
 mod describer;
@@ -30,6 +31,7 @@ mod plan_status;
 mod refusals;
 mod releases;
 mod renames;
+mod repeated_texts;
 mod repeated_values;
 mod row_values;
 mod rows;

@@ -7,6 +7,7 @@ use countersign_manifest::kustomization::split;
 use countersign_manifest::object::is_kustomization_name;
 use countersign_plan::diff::Side;
 
+use super::assignments::only_replacement;
 use super::comments::without_comment;
 use super::edits::Edit;
 use super::group_by;
@@ -15,7 +16,6 @@ use super::object::ObjectChange;
 use super::opening::{MAX_FIELD_BYTES, Opening, short_label};
 use super::places::PlanSet;
 use super::plan_changes::PlanChanges;
-use super::row_values::only_replacement;
 use super::rows::Entry;
 use crate::built::{self, VersionStep};
 use crate::field_change::FieldView;

@@ -52,6 +52,10 @@ fn value(field: &FieldView) -> Option<Setting> {
 fn setting(field: &FieldView) -> Option<Setting> {
     let label = field.label.strip_suffix(".value").unwrap_or(&field.label);
     let name = label.rsplit(['.', '[', ']']).find(|part| !part.is_empty())?.to_owned();
+    // Long texts are not equal by chance, and charts put them under other names.
+    let is_long = field.is_text
+        && field.before.iter().chain(&field.after).any(|text| text.lines().count() > 3);
+    let name = if is_long { String::new() } else { name };
     let [before, after] = [&field.before, &field.after].map(|side| side.as_deref().map(bare));
     (before != after).then_some(Setting { name, before, after })
 }
@@ -59,7 +63,7 @@ fn setting(field: &FieldView) -> Option<Setting> {
 /// A chart turns a number into a text, and the value of a variable into an item of `env`.
 fn bare(value: &str) -> String {
     let of_variable = value.strip_prefix("{value: ").and_then(|rest| rest.strip_suffix('}'));
-    of_variable.unwrap_or(value).trim_matches('"').to_owned()
+    of_variable.unwrap_or(value).trim_end().trim_matches('"').to_owned()
 }
 
 /// Charts have the version of an image as a value of its own.

@@ -8,52 +8,10 @@ use countersign_plan::diff::{self, Segment, Side};
 use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
+use super::assignments::{Assignment, assignments, only_replacement, replaced_values, unfold};
 use super::comments::{comment_in, without_comment};
 use super::rows::Entry;
 use crate::text_diff::{DiffLine, texts_on};
-
-/// A value that comes or goes, with the name of its field. An item of a list has no name.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Assignment {
-    is_new: bool,
-    name: String,
-    value: String,
-}
-
-impl Assignment {
-    fn new(is_new: bool, name: &str, value: &str) -> Self {
-        // Flux deploys the escape `$${` as `${`.
-        Self { is_new, name: name.to_owned(), value: value.replace("$${", "${") }
-    }
-
-    /// The values inside `[a, b]` or `{a: b}`; empty for a scalar.
-    fn parts(&self) -> Vec<Self> {
-        if !self.value.starts_with(['[', '{']) {
-            return Vec::new();
-        }
-        let mut values = RowValues::default();
-        for document in read::documents(&self.value, &Limits::default()).unwrap_or_default() {
-            values.add(self.is_new, &self.name, &document.value);
-        }
-        values.assignments.into_keys().collect()
-    }
-
-    /// Reads a line as `name: value` or `name = value`; `None` if it only opens or closes a block, or is
-    /// a comment.
-    fn parse(is_new: bool, line: &str, separator: char) -> Option<Self> {
-        // A diff has its tabs escaped.
-        let text = without_comment(line).trim().trim_end_matches("\\u{9}").trim_end_matches(',');
-        let text = text.strip_prefix("- ").unwrap_or(text);
-        let (name, value) = text.split_once(&format!("{separator} ")).unwrap_or(("", text));
-        if matches!(value, "" | "---" | "}" | "]" | "|" | "|-") || text.ends_with([separator, '{'])
-        {
-            return None;
-        }
-        let unescaped = serde_json::from_str::<String>(value.trim()).ok();
-        let [name, value] = [name, value].map(|part| part.trim().trim_matches(['"', '\'']));
-        Some(Self::new(is_new, name, unescaped.as_deref().unwrap_or(value)))
-    }
-}
 
 /// The changed lines of one file for which the rows have a field.
 #[derive(Default)]
@@ -84,6 +42,8 @@ pub(super) struct RowValues {
     words: HashSet<String>,
     /// The comments inside their texts.
     comments: HashSet<String>,
+    /// The lines of their new texts, each with the next one.
+    line_pairs: HashSet<[String; 2]>,
     /// The kinds and names of the objects.
     objects: HashSet<[String; 2]>,
 }
@@ -160,6 +120,12 @@ impl RowValues {
         self.terms.insert(value.clone());
         if value.contains('\n') {
             value.lines().for_each(|line| self.add_line(is_new, line));
+            self.line_pairs.extend(pairs_of_lines(&value).filter(|_| is_new));
+        }
+        // A diff may have it as a folded text.
+        let folded = unfold(value.lines());
+        if folded != value {
+            *self.assignments.entry(Assignment::new(is_new, name, &folded)).or_default() += 1;
         }
         let assignment = Assignment::new(is_new, name, &value);
         *self.assignments.entry(assignment).or_default() += 1;
@@ -250,6 +216,11 @@ impl RowValues {
             .any(|[own_kind, own_name]| own_kind == kind && own_name.contains(fixed_part))
     }
 
+    /// Whether a new text of a row has these two lines, one after the other.
+    pub(super) fn have_lines(&self, lines: [&str; 2]) -> bool {
+        self.line_pairs.contains(&lines.map(|line| line.trim().to_owned()))
+    }
+
     /// Whether a comment is part of a text that a row shows.
     pub(super) fn have_comment(&self, comment: &str) -> bool {
         self.comments.contains(comment)
@@ -266,7 +237,7 @@ impl RowValues {
                 .contains(&Assignment { is_new: !assignment.is_new, ..assignment.clone() })
                 && self.kept_lines.contains(&[assignment.name.clone(), assignment.value.clone()]);
             if !self.take(&assignment) && !is_realigned {
-                let parts = assignment.parts();
+                let parts = parts_of(&assignment);
                 has_all &= !parts.is_empty() && parts.iter().all(|part| self.take(part));
             }
         }
@@ -294,6 +265,23 @@ impl RowValues {
     }
 }
 
+/// The values inside `[a, b]` or `{a: b}`; empty for a scalar.
+fn parts_of(line: &Assignment) -> Vec<Assignment> {
+    if !line.value.starts_with(['[', '{']) {
+        return Vec::new();
+    }
+    let mut values = RowValues::default();
+    for document in read::documents(&line.value, &Limits::default()).unwrap_or_default() {
+        values.add(line.is_new, &line.name, &document.value);
+    }
+    values.assignments.into_keys().collect()
+}
+
+fn pairs_of_lines(text: &str) -> impl Iterator<Item = [String; 2]> {
+    let lines = text.lines().map(|line| line.trim().to_owned());
+    lines.clone().zip(lines.skip(1)).map(<[String; 2]>::from)
+}
+
 /// What the lines of one manifest say; empty where they do not.
 fn kind_and_name<'t>(lines: &[&'t str]) -> [&'t str; 2] {
     ["kind: ", "  name: "].map(|key| {
@@ -311,51 +299,12 @@ fn is_common(word: &str) -> bool {
     matches!(word, "true" | "false") || word.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// The old and new scalars of the fields that both sides of a diff set, where they differ.
-fn replaced_values(lines: &[DiffLine]) -> Vec<Assignment> {
-    let all: HashSet<Assignment> = assignments(lines, ':').into_iter().collect();
-    let names: HashSet<_> = all.iter().map(|line| (line.is_new, &line.name)).collect();
-    let replaced = all.iter().filter(|line| {
-        !line.name.is_empty()
-            && !line.value.starts_with(['{', '['])
-            && names.contains(&(!line.is_new, &line.name))
-            && !all.contains(&Assignment::new(!line.is_new, &line.name, &line.value))
-    });
-    replaced.cloned().collect()
-}
-
-/// Each with whether it is new.
-fn changed_lines(lines: &[DiffLine]) -> impl Iterator<Item = (bool, &str)> {
-    lines.iter().filter_map(|line| match line {
-        DiffLine::Text(side, _, text) if *side != Side::Both => {
-            Some((*side == Side::After, text.trim()))
-        }
-        DiffLine::Text(..) | DiffLine::Meta(_) => None,
-    })
-}
-
 /// The words that are on one side only, outside comments.
 fn changed_words(lines: &[DiffLine]) -> Vec<&str> {
     let [old, new] = [Side::Before, Side::After].map(|side| -> HashSet<&str> {
         texts_on(side, lines).map(without_comment).flat_map(words).collect()
     });
     old.symmetric_difference(&new).copied().collect()
-}
-
-fn assignments(lines: &[DiffLine], separator: char) -> Vec<Assignment> {
-    changed_lines(lines)
-        .filter_map(|(is_new, text)| Assignment::parse(is_new, text, separator))
-        .collect()
-}
-
-/// The name of a field with its old and new value, if a diff changes nothing else but comments.
-pub(super) fn only_replacement(lines: &[DiffLine]) -> Option<[String; 3]> {
-    let code = changed_lines(lines).filter(|(_, text)| !without_comment(text).is_empty());
-    let [(false, old), (true, new)] = *Vec::from_iter(code).as_slice() else { return None };
-    let separator = if old.contains(" = ") { '=' } else { ':' };
-    let old = Assignment::parse(false, old, separator)?;
-    let new = Assignment::parse(true, new, separator)?;
-    (old.name == new.name && !old.name.is_empty()).then_some([old.name, old.value, new.value])
 }
 
 #[cfg(test)]

@@ -120,7 +120,9 @@ fn print_part(out: &mut TerminalWriter, indent: usize, part: &Part) {
             ShownField::Values(label, values) => terminal::field(out, indent, &label, &values),
             ShownField::Lines(diff) => {
                 if !diff.title.is_empty() {
-                    out.sentence(indent, &diff.title, 2);
+                    // Without the sign, the lines could pass for a part of what stays.
+                    let sign = field.after.is_none().then(|| Span::text("- "));
+                    out.sentence(indent, &[Vec::from_iter(sign), diff.title].concat(), 2);
                 }
                 diff.lines.iter().for_each(|line| terminal::diff_line(out, indent + 2, line));
             }

@@ -50,7 +50,7 @@ static FILES: [BuiltinFile; 34] = [
     rules!("longhorn": "longhorn.io/*"),
     rules!("other-operators": "*.services.k8s.aws/*", "*.cnrm.cloud.google.com/*", "*.crunchydata.com/*",
         "cluster.x-k8s.io/*", "bitnami.com/*", "*.knative.dev/*", "onepassword.com/*",
-        "tekton.dev/*", "machine.openshift.io/*"),
+        "tekton.dev/*", "machine.openshift.io/*", "secrets.hashicorp.com/*", "gateway.kgateway.dev/*"),
     rules!("platform": "*tekton.dev/*", "autoscaling.k8s.io/*", "*.openshift.io/*", "opentelemetry.io/*",
         "operator.victoriametrics.com/*", "nfd.k8s-sigs.io/*", "operators.coreos.com/*",
         "upgrade.cattle.io/*", "k8up.io/*", "*kyverno.io/*", "*.gatekeeper.sh/*", "traefik.*/*",

@@ -80,13 +80,13 @@ fn check_secret_access(context: &RuleContext<'_>, out: &mut Findings) {
             || earlier
                 .is_some_and(|earlier| old.contains(&(namespace.clone(), earlier.name.clone())))
     };
-    if let Some((_, name)) = named(context.after()).iter().find(|secret| !was_read(secret)) {
-        out.flag(
-            Flag::SecretAccess,
-            "secret.access",
-            format!("reads Secret {}", quote::name(name)),
-        );
-    }
+    let mut new = named(context.after()).into_iter().filter(|secret| !was_read(secret));
+    let Some((_, name)) = new.next() else { return };
+    let says = match new.count() {
+        0 => format!("reads Secret {}", quote::name(&name)),
+        more => format!("reads Secret {} and {more} more", quote::name(&name)),
+    };
+    out.flag(Flag::SecretAccess, "secret.access", says);
 }
 
 /// The pod template of a deleted workload whose place a new one with access to its node takes, under
