@@ -199,18 +199,41 @@ spec:
 fn a_new_kustomization_shows_only_the_patches_that_the_change_writes() {
     let patches = "patches: [{target: {kind: Deployment}, patch: '- {op: add, path: /spec/paused, value: true}'}], ";
     let patched = FLUX.replace("spec: {", &format!("spec: {{{patches}"));
+    let given = "patches: [{target: {name: inherits}, patch: '- {op: add, path: /spec/patches, value: \
+        [{target: {kind: Job}, patch: \"- {op: add, path: /spec/suspend, value: true}\"}]}'}]\n";
     let team = without_project(&[
-        ("cluster/kustomization.yaml", "resources: [other.yaml]\n"),
+        ("cluster/kustomization.yaml", &format!("{given}resources:\n- other.yaml\n")),
         ("cluster/other.yaml", &FLUX.replace("app,", "other,")),
         ("cluster/app.yaml", &patched),
         ("other/a.yaml", &config_map("a")),
         ("app/web.yaml", WEB),
     ]);
-    let text =
-        review(&team, "echo 'resources: [other.yaml, app.yaml]' >cluster/kustomization.yaml");
-    assert!(text.contains("patches: 1 (") && text.contains("+ paused  true"), "{text}");
-    let text = review(&team, "sed -i 's/value: true/value: false/' cluster/app.yaml");
+    let text = review(&team, "echo '- app.yaml' >>cluster/kustomization.yaml");
     assert!(!text.contains("patches: 1 (") && text.contains("op: add"), "{text}");
+    team.write("cluster/new.yaml", &FLUX.replace("name: app,", "name: inherits,"));
+    let text = review(&team, "sed -i s/app.yaml/new.yaml/ cluster/kustomization.yaml");
+    assert!(text.contains("patches: 1 (") && !text.contains("path: /spec/suspend"), "{text}");
+}
+
+#[test]
+fn an_object_of_a_suspended_application_takes_the_place_of_none() {
+    let policy = "apiVersion: cilium.io/v2\nkind: CiliumNetworkPolicy\nmetadata: {name: one, namespace: shop}
+spec: {endpointSelector: {}, ingress: [{fromEntities: [cluster]}]}\n";
+    for is_suspended in [false, true] {
+        let settings = format!("prune: true, suspend: {is_suspended}");
+        let other = FLUX.replace("app,", "other,").replace("prune: true", &settings);
+        let team = without_project(&[
+            ("cluster/app.yaml", FLUX),
+            ("cluster/other.yaml", &other),
+            ("other/a.yaml", &config_map("a")),
+            ("app/web.yaml", WEB),
+            ("app/policy.yaml", policy),
+        ]);
+        let text =
+            review(&team, "sed s/one/two/ app/policy.yaml >other/policy.yaml; rm app/policy.yaml");
+        assert_eq!(text.starts_with("OUTAGE"), is_suspended, "{text}");
+        assert!(!text.contains("countersign.invalid"), "{text}");
+    }
 }
 
 #[test]

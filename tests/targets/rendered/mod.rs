@@ -4,6 +4,7 @@ mod alarms;
 mod builds;
 mod after_init;
 mod as_api_server;
+mod catalogs;
 mod charts;
 mod clusters;
 mod commands;

@@ -146,3 +146,17 @@ fn a_leftover_definition_of_an_application_is_no_cluster() {
         assert!(text.contains(wanted), "{text}");
     }
 }
+
+#[test]
+fn a_cluster_with_files_of_its_own_is_no_leftover() {
+    let team = without_project(&[
+        ("clusters/hub/app.yaml", FLUX),
+        ("clusters/hub/other.yaml", &FLUX.replace("app,", "other,")),
+        ("clusters/app/ks.yaml", &FLUX.replace("./app", "./site")),
+        ("other/a.yaml", &config_map("a")),
+        ("app/a.yaml", &config_map("b")),
+        ("site/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' site/web.yaml");
+    assert!(text.starts_with("OUTAGE"), "{text}");
+}

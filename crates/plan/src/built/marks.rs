@@ -15,8 +15,10 @@ pub const CAUSE: &str = "countersign.invalid/cause";
 /// Beside a cause, the application that it is about, as `Kind namespace/name`. The new side has the
 /// new owner.
 pub const OWNER: &str = "countersign.invalid/owner";
+/// Marks a new object of a suspended application, which cannot take the place of a deleted one yet.
+pub const WAITING: &str = "countersign.invalid/waiting";
 /// All marks. A build renames annotations of these names that the manifests have themselves.
-pub const ALL: [&str; 3] = [OBJECTS_LISTED, CAUSE, OWNER];
+pub const ALL: [&str; 4] = [OBJECTS_LISTED, CAUSE, OWNER, WAITING];
 
 /// Whether a field is a mark.
 pub fn is_mark(path: &Pointer) -> bool {

@@ -15,6 +15,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Certainty, Class, Facts, Step};
 use countersign_risk::objects::assessment::{Assessment, ChangeView, LOST_REFERENCE_RULE, Reason};
 use countersign_risk::objects::class;
+use countersign_risk::objects::object_fields::annotation;
 use serde_json::Value;
 
 pub use self::guesses::without_built_fields;
@@ -44,6 +45,7 @@ static NULL: Value = Value::Null;
 /// Corrects the assessments of an entry point's changes, which are in the order of `changes`.
 pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &mut [Assessment]) {
     left_behind::reassess_renamed_access(changes, facts, assessments);
+    reassess_without_waiting(changes, facts, assessments);
     let mut recreated = Vec::new();
     for (change, assessment) in changes.iter().zip(assessments) {
         if change.actions.is_empty() {
@@ -72,6 +74,26 @@ pub(super) fn reassess(changes: &[ChangeView<'_>], facts: &Facts, assessments: &
     for ((change, cause, assessment), deletion) in recreated.into_iter().zip(deletions) {
         let is_listed = Listed::of(change.before) == Some(Listed::WithDescendants);
         add_recreation(cause, if is_listed { removed_application() } else { deletion }, assessment);
+    }
+}
+
+/// Classifies the deletions as if the objects that wait were not created.
+fn reassess_without_waiting(
+    changes: &[ChangeView<'_>],
+    facts: &Facts,
+    assessments: &mut [Assessment],
+) {
+    let is_applied = |change: &ChangeView<'_>| annotation(change.after, marks::WAITING).is_empty();
+    if changes.iter().all(is_applied) {
+        return;
+    }
+    let (applied, assessments): (Vec<_>, Vec<_>) =
+        changes.iter().cloned().zip(assessments).filter(|(change, _)| is_applied(change)).unzip();
+    let assessed_again = class::classify(&applied, facts);
+    for ((change, assessment), again) in applied.iter().zip(assessments).zip(assessed_again) {
+        if change.after.is_null() && again.class > assessment.class {
+            *assessment = again;
+        }
     }
 }
 

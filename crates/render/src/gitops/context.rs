@@ -146,6 +146,12 @@ impl<'c> Context<'c> {
         names
     }
 
+    /// Whether an application so far deploys a source of this kind.
+    pub(super) fn has_any(&self, kind: &str) -> bool {
+        let mut keys = self.previous.objects.keys().chain(self.current.objects.keys());
+        keys.any(|[_, own, ..]| own == kind)
+    }
+
     /// The object that `reference` names by `kind`, `name` and perhaps `namespace`.
     pub(super) fn lookup(
         &self,

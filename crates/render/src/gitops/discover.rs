@@ -130,7 +130,7 @@ impl Engine {
 
 impl Context<'_> {
     /// The entry point's path in the repository.
-    fn folder(&self) -> String {
+    pub(super) fn folder(&self) -> String {
         join(self.engine.setup.prefix.trim_end_matches('/'), &self.entry.path.prefix())
     }
 

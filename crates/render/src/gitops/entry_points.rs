@@ -18,6 +18,8 @@ use super::discover::{Deployment, EntryPoint, Node};
 use super::download::address;
 use super::engine::Engine;
 use super::failure::Built;
+use super::inputs::Inputs;
+use super::kustomize::Place;
 use super::outline::Depth;
 use super::reads::Reads;
 use super::tree::{Tree, join, locate, relative};
@@ -152,9 +154,16 @@ impl Deployment {
         let is_deployed = |own: &Node| {
             other.nodes.iter().any(|node| node.application.id() == own.application.id())
         };
-        self.nodes.len() < other.nodes.len()
-            && listed.clone().any(|node| node.application.name() == directory)
-            && listed.all(is_deployed)
+        if self.nodes.len() >= other.nodes.len()
+            || !listed.clone().any(|node| node.application.name() == directory)
+        {
+            return false;
+        }
+        // An edit of any other file would not be reviewed.
+        let read = BTreeSet::from_iter(other.nodes.iter().flat_map(|node| &node.inputs.paths));
+        let mut built = self.nodes.iter().skip(1).filter(|node| node.output.is_some());
+        listed.all(is_deployed)
+            && built.all(|node| node.inputs.paths.iter().all(|path| read.contains(path)))
     }
 
     fn deploys_own_files(&self) -> bool {
@@ -281,7 +290,11 @@ impl Engine {
                     }
                     deployment = self.settle_to(depth, &entry, tree)?;
                 }
-                if let Some(reason) = deployment.defect() {
+                if let Some(mut reason) = deployment.defect() {
+                    let file = self.kustomization(Place { tree, folder }, &mut Inputs::default());
+                    if file.is_ok_and(|file| file.text("kind") == "Component") {
+                        reason = format!("{reason}, as a component that nothing here includes");
+                    }
                     survey.unbuilt.extend(deployment.as_unbuilt(folder, &reason));
                     survey.rejected.insert(folder.clone(), reason);
                     continue;

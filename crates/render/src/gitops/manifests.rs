@@ -346,6 +346,7 @@ impl Engine {
         self.conclude(marker.mark(&mut old_files, &mut new_files))?;
         let mut report = super::faults::report(&old, &changed, &new_files);
         if self.setup.reads_more {
+            self.conclude(super::marking::mark_waiting(&old_files, &mut new_files))?;
             super::faults::report_undecrypted_secrets(&old_files, &new_files, &mut report);
             super::ignored_edits::report(&old_files, &new_files, &mut report);
             report.warnings.extend(super::ignored_edits::of_suspended(&old, &changed));

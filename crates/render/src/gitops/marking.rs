@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::emit;
-use countersign_plan::built::marks::{self, CAUSE, Cause, Listed, OBJECTS_LISTED, OWNER};
+use countersign_plan::built::marks::{self, CAUSE, Cause, Listed, OBJECTS_LISTED, OWNER, WAITING};
 use countersign_plan::built::records::LEFT_ACCESS;
 use serde_json::{Value, json};
 
@@ -58,6 +58,30 @@ fn add_marks(file: &mut Placed, marks: &[(&str, &str)]) -> Built<()> {
             .iter()
             .for_each(|(name, value)| object.slot("metadata/annotations").put(name, *value));
         file.text = emit::document(&object);
+    }
+    Ok(())
+}
+
+/// Marks the new objects of suspended applications, if an object of their kind is deleted at once.
+pub(super) fn mark_waiting(old: &Layout<'_>, new: &mut Layout<'_>) -> Built<()> {
+    let wait =
+        |owners: &[&Node]| owners.iter().all(|node| node.application.spec().is_true("suspend"));
+    if !new.values().any(|(_, owners)| wait(owners)) {
+        return Ok(());
+    }
+    let mut deleted_kinds = BTreeSet::new();
+    for (path, (file, owners)) in old {
+        if !new.contains_key(path) && !wait(owners) && !file.is_record() {
+            deleted_kinds.insert(read(file)?.text("kind").to_owned());
+        }
+    }
+    for (path, (file, owners)) in new {
+        if !old.contains_key(path)
+            && wait(owners)
+            && deleted_kinds.contains(read(file)?.text("kind"))
+        {
+            add_marks(file, &[(WAITING, "true")])?;
+        }
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::json::list;
 use countersign_plan::diff::Side;
@@ -62,6 +63,36 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
             }
         }
     }
+}
+
+/// Without a project, the target that adds an object may be in the cluster that has it from another one.
+pub(super) fn doubt_creations(plans: &mut [PlanChanges<'_>], context: ChangeContext<'_>) {
+    let mut leaving = BTreeSet::new();
+    for plan in plans.iter().filter(|_| context.environments_are_guessed) {
+        let environment = &plan.page.plan.proposal.environment;
+        let gone = plan
+            .objects
+            .iter()
+            .filter(|object| matches!(object.description.verb, Verb::Delete | Verb::Leave));
+        leaving.extend(gone.map(|object| (environment, name_of(&object.id))));
+    }
+    for plan in plans.iter_mut().filter(|_| !leaving.is_empty()) {
+        let environment = &plan.page.plan.proposal.environment;
+        for object in
+            plan.objects.iter_mut().filter(|object| object.description.verb == Verb::Create)
+        {
+            if leaving.contains(&(environment, name_of(&object.id))) {
+                let doubt = "it only moves, if the target that it leaves is the same cluster";
+                object.description.effects.push(vec![Span::text(doubt)]);
+                object.is_conditional = true;
+            }
+        }
+    }
+}
+
+/// The record of an object that is left behind has no group.
+fn name_of(id: &ResourceId) -> [String; 3] {
+    [&id.kind, &id.namespace, &id.name].map(String::clone)
 }
 
 /// Whether an object is a route or an Ingress, and all its hosts are among the words.

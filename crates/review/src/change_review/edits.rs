@@ -85,12 +85,19 @@ impl Edit {
         self.content.as_ref().is_some_and(|content| !content.is_new)
     }
 
+    /// Whether it adds or deletes a file that holds objects.
+    pub(super) fn has_objects(&self) -> bool {
+        let mut lines = self.content.iter().flat_map(|content| &content.lines);
+        lines.any(|line| line.starts_with("apiVersion:"))
+    }
+
     /// Whether it adds a file that holds no object.
     fn adds_data(&self) -> bool {
-        let is_of_object = |line: &String| line.starts_with("apiVersion:");
-        self.content.as_ref().is_some_and(|content| {
-            content.is_new && !content.lines.is_empty() && !content.lines.iter().any(is_of_object)
-        })
+        !self.has_objects()
+            && self
+                .content
+                .as_ref()
+                .is_some_and(|content| content.is_new && !content.lines.is_empty())
     }
 
     /// Whether it adds a file of settings, such as the values of a release. The rows of a whole chart
@@ -322,6 +329,7 @@ pub(super) fn unexplained<'e>(
         let mut matched = MatchedLines::default();
         for hunk in &hunks {
             let is_explained = match reading {
+                Reading::Cause | Reading::PossibleCause if values.have_schema(hunk) => true,
                 // Not in a comment or a log: the file may have a secret that no rule finds.
                 Reading::Cause if context.masker.is_none() && edit.adds_settings() => {
                     values.take_fields(hunk)

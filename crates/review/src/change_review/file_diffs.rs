@@ -103,7 +103,10 @@ fn lines_on(side: Side, edit: &Edit) -> Vec<(&str, &str)> {
 }
 
 /// The files that exist only on one side, with their lines.
-fn files_only_on(side: Side, edits: &[Edit]) -> Vec<(&Edit, HashSet<&str>)> {
+fn files_only_on<'e>(
+    side: Side,
+    edits: impl IntoIterator<Item = &'e Edit>,
+) -> Vec<(&'e Edit, HashSet<&'e str>)> {
     let mut files = Vec::new();
     for edit in edits {
         let lines: HashSet<&str> = lines_on(side, edit).iter().map(|(line, _)| *line).collect();
@@ -132,9 +135,12 @@ fn equal_pairs<'e>(edits: impl Iterator<Item = &'e Edit>) -> Vec<[&'e Edit; 2]> 
 }
 
 /// The deleted and new files that share more than half of their lines, the most similar first.
-fn similar_pairs(edits: &[Edit]) -> Vec<[&Edit; 2]> {
-    let deleted = files_only_on(Side::Before, edits);
-    let added = files_only_on(Side::After, edits);
+fn similar_pairs<'e>(
+    old: impl IntoIterator<Item = &'e Edit>,
+    new: &'e [Edit],
+) -> Vec<[&'e Edit; 2]> {
+    let deleted = files_only_on(Side::Before, old);
+    let added = files_only_on(Side::After, new);
     if deleted.len().saturating_mul(added.len()) > MAX_COMPARISONS {
         return Vec::new();
     }
@@ -152,16 +158,22 @@ fn similar_pairs(edits: &[Edit]) -> Vec<[&Edit; 2]> {
     candidates.into_iter().map(|(_, pair)| pair).collect()
 }
 
-/// A file that is not `shown` is paired only with an equal one.
+/// A file that is not `shown` is paired only with an equal one, unless its objects move to a part that is
+/// not rendered. The edits of those are otherwise lost in a whole new file.
 fn find_moves<'e>(
     shown: &'e [Edit],
     all: impl IntoIterator<Item = &'e Edit>,
 ) -> Vec<[&'e Edit; 2]> {
     let mut paths = HashSet::new();
-    let distinct = shown.iter().chain(all).filter(|edit| paths.insert(&edit.path));
+    let distinct = Vec::from_iter(shown.iter().chain(all).filter(|edit| paths.insert(&edit.path)));
+    let with_rows = distinct.iter().skip(shown.len()).copied().filter(|edit| edit.has_objects());
+    let mut leaving = similar_pairs(with_rows, shown);
+    leaving.retain(|[_, new]| !new.is_rendered());
     let mut taken: HashSet<&String> = HashSet::new();
     let mut moves = Vec::new();
-    for [old, new] in equal_pairs(distinct).into_iter().chain(similar_pairs(shown)) {
+    for [old, new] in
+        [equal_pairs(distinct.into_iter()), similar_pairs(shown, shown), leaving].concat()
+    {
         if !taken.contains(&old.path) && !taken.contains(&new.path) {
             taken.extend([&old.path, &new.path]);
             moves.push([old, new]);

@@ -322,11 +322,14 @@ fn without_other_objects(action: &[Span]) -> &[Span] {
     objects.nth(1).and_then(|(position, _)| action.get(..position - 1)).unwrap_or(action)
 }
 
-/// The position of the first entry that does not only follow another, as with a new checksum.
+/// The position of the first entry that does not only follow another, as with a new checksum or Namespace.
 fn main_change(entries: &[&Entry<'_>]) -> usize {
     let mut objects = entries.iter().map(|entry| entry.first);
     let position = objects.position(|object| {
         let only_restarts = object.description.restart != Restart::None;
+        if object.description.verb == Verb::Create {
+            return object.id.kind != "Namespace";
+        }
         !(object.has_varying_values || only_restarts)
             || object.description.verb != Verb::Update
             || object.description.fields().next().is_some()

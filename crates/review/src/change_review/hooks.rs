@@ -2,6 +2,8 @@
 //!
 //! Sources: `getSyncTasks` in gitops-engine, and "Chart Hooks" in the documentation of Helm.
 
+use std::collections::{HashMap, HashSet};
+
 use countersign_core::document::source_edit::{SourceEdit, SourceLine};
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::plan::PlanDocument;
@@ -9,16 +11,68 @@ use countersign_risk::objects::object_fields::annotation;
 
 use super::releases::{release_label, release_name};
 
-/// Asks about the old object. A Flux Kustomization knows no hooks.
-pub(super) fn runs_as_hook(plan: &PlanDocument, change: &Change) -> bool {
-    let target = &plan.effect.target;
-    let is_of_helm = !annotation(&change.before, "helm.sh/hook").is_empty();
-    let is_of_argo_cd =
-        !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
-    if target.is_entry_point() && !target.is_flux() {
-        return is_of_helm || is_of_argo_cd;
+/// What one plan shows about the origin of its deleted objects.
+pub(super) struct Hooks<'p> {
+    plan: &'p PlanDocument,
+    /// Whether each changed release is deleted, by its name.
+    releases: HashMap<String, bool>,
+    /// The words of the removed lines.
+    removed_words: HashSet<&'p str>,
+    edits_only_chart: bool,
+    shortens_kustomization: bool,
+}
+
+impl<'p> Hooks<'p> {
+    pub(super) fn new(plan: &'p PlanDocument) -> Self {
+        let sources = &plan.proposal.sources;
+        let mut releases = HashMap::new();
+        for change in &plan.effect.changes {
+            if let Some(name) = release_name(change) {
+                releases.entry(name).or_insert(change.after.is_null());
+            }
+        }
+        let separators = [' ', '"', '\'', ',', '}', '\r', '\n'];
+        let removed = sources.iter().flat_map(removed_lines);
+        let mut kustomizations =
+            sources.iter().filter(|edit| edit.path.to_ascii_lowercase().contains("kustomization"));
+        Self {
+            plan,
+            releases,
+            removed_words: removed.flat_map(|line| line.split(separators)).collect(),
+            edits_only_chart: !sources.is_empty() && sources.iter().all(is_of_chart),
+            shortens_kustomization: kustomizations.any(|edit| removed_lines(edit).next().is_some()),
+        }
     }
-    is_of_helm && is_rendered_by_helm(plan, change)
+
+    /// Asks about the old object. A Flux Kustomization knows no hooks.
+    pub(super) fn runs_as_hook(&self, change: &Change) -> bool {
+        let target = &self.plan.effect.target;
+        let is_of_helm = !annotation(&change.before, "helm.sh/hook").is_empty();
+        let is_of_argo_cd =
+            !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
+        if target.is_entry_point() && !target.is_flux() {
+            return is_of_helm || is_of_argo_cd;
+        }
+        is_of_helm && self.is_rendered_by_helm(change)
+    }
+
+    /// The committed output of `helm template` has the labels of a release too, but Helm does not run it.
+    fn is_rendered_by_helm(&self, change: &Change) -> bool {
+        let target = &self.plan.effect.target;
+        let Some(release) = release_label(change) else { return false };
+        // A template hardly spells out the name.
+        if self.removed_words.contains(change.id.name.as_str()) {
+            return false;
+        }
+        let is_uninstalled = self.releases.get(release);
+        if is_uninstalled == Some(&true) && target.is_entry_point() {
+            return true;
+        }
+        target.is_text()
+            && target.unrendered_folder().is_none()
+            && (is_uninstalled.is_some() || self.edits_only_chart)
+            && !self.shortens_kustomization
+    }
 }
 
 /// What it means that a hook leaves Git.
@@ -34,37 +88,8 @@ pub(super) fn describe_dropped(change: &Change) -> &'static str {
     }
 }
 
-/// The committed output of `helm template` has the labels of a release too, but Helm does not run it.
-fn is_rendered_by_helm(plan: &PlanDocument, change: &Change) -> bool {
-    let target = &plan.effect.target;
-    let Some(release) = release_label(change) else { return false };
-    let sources = &plan.proposal.sources;
-    let mut changes = plan.effect.changes.iter();
-    let of_release = changes.find(|other| release_name(other).is_some_and(|name| name == release));
-    if of_release.is_some_and(|other| other.after.is_null()) && target.is_entry_point() {
-        return !sources.iter().any(|edit| removes_word(edit, &change.id.name));
-    }
-    let edits_only_chart = !sources.is_empty() && sources.iter().all(is_of_chart);
-    target.is_text()
-        && target.unrendered_folder().is_none()
-        && (of_release.is_some() || edits_only_chart)
-        && !sources.iter().any(|edit| may_drop_manifest(edit, &change.id.name))
-}
-
 fn is_of_chart(edit: &SourceEdit) -> bool {
     ["templates/", "values", "Chart."].iter().any(|part| edit.path.contains(part))
-}
-
-/// Whether the edit takes a line from a kustomization, or one that spells out this name, which a
-/// template hardly does.
-fn may_drop_manifest(edit: &SourceEdit, name: &str) -> bool {
-    let is_kustomization = edit.path.to_ascii_lowercase().contains("kustomization");
-    (is_kustomization && removed_lines(edit).next().is_some()) || removes_word(edit, name)
-}
-
-fn removes_word(edit: &SourceEdit, name: &str) -> bool {
-    let separators = [' ', '"', '\'', ',', '}', '\r', '\n'];
-    removed_lines(edit).flat_map(|line| line.split(separators)).any(|word| word == name)
 }
 
 fn removed_lines(edit: &SourceEdit) -> impl Iterator<Item = &str> {

@@ -168,6 +168,7 @@ impl<'c> ChangeReview<'c> {
             pages.iter().map(|page| PlanChanges::new(page, context)).collect();
         drop_repeated_edits(&mut plans);
         doubtful_deletions::add_conditions(&mut plans, context);
+        doubtful_deletions::doubt_creations(&mut plans, context);
         let mut statuses: Vec<PlanStatus> =
             plans.iter_mut().filter_map(|plan| plan.status.take()).collect();
         if statuses.len() > 1 {

@@ -1,42 +1,41 @@
 //! Keeps a review from showing only one end of a line that moves within its file.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use countersign_plan::diff::Side;
 
 use super::comments::without_comment;
 use crate::text_diff::{DiffLine, texts_on};
 
-/// Alone, a hunk that only takes moved lines away reads as a removal, and one that only brings them as an
-/// addition. So the hunks with the other end of those lines count as not explained either.
+/// Alone, a hunk that takes a moved line away reads as a removal, and one that brings it as an addition. So
+/// the hunks with the other end of that line count as not explained either.
 pub(super) fn show_both_ends(hunks: &[&[DiffLine]], are_explained: &mut [bool]) {
-    for (side, other_side) in [(Side::Before, Side::After), (Side::After, Side::Before)] {
-        let other_ends: HashSet<&str> =
-            hunks.iter().flat_map(|hunk| code_on(other_side, hunk)).collect();
-        // A block may also come back as an alias, such as `envFrom: *secrets`.
-        let other_lines = hunks.iter().flat_map(|hunk| texts_on(other_side, hunk));
-        let aliased: HashSet<&str> = other_lines.filter_map(key_of_alias).collect();
-        let mut moved = HashSet::new();
-        for (hunk, is_explained) in hunks.iter().zip(&*are_explained) {
-            if *is_explained || code_on(other_side, hunk).next().is_some() {
-                continue;
-            }
-            if code_on(side, hunk).all(|line| other_ends.contains(line)) {
-                moved.extend(code_on(side, hunk));
-            } else if let Some(key) = code_on(side, hunk).next().filter(|key| aliased.contains(key))
-            {
-                moved.insert(key);
-            }
+    let mut positions: HashMap<(bool, &str), Vec<usize>> = HashMap::new();
+    for (position, hunk) in hunks.iter().enumerate() {
+        for end in open_ends(hunk) {
+            positions.entry(end).or_default().push(position);
         }
-        for (hunk, is_explained) in hunks.iter().zip(&mut *are_explained) {
-            let mut lines = code_on(other_side, hunk);
-            if lines.any(|line| {
-                moved.contains(line) || moved.contains(key_of_alias(line).unwrap_or(line))
-            }) {
+    }
+    let shown = hunks.iter().zip(&*are_explained).filter(|(_, is_explained)| !**is_explained);
+    let mut ends = Vec::from_iter(shown.flat_map(|(hunk, _)| open_ends(hunk)));
+    while let Some((is_new, line)) = ends.pop() {
+        for position in positions.remove(&(!is_new, line)).unwrap_or_default() {
+            if let Some(is_explained @ true) = are_explained.get_mut(position) {
                 *is_explained = false;
+                ends.extend(hunks.get(position).into_iter().flat_map(|hunk| open_ends(hunk)));
             }
         }
     }
+}
+
+/// The lines that a hunk only adds or only removes, and whether each is new.
+fn open_ends(hunk: &[DiffLine]) -> Vec<(bool, &str)> {
+    // A block may also come back as an alias, such as `envFrom: *secrets`.
+    let [old, new] = [Side::Before, Side::After].map(|side| {
+        let lines = code_on(side, hunk).map(|line| key_of_alias(line).unwrap_or(line));
+        HashSet::<&str>::from_iter(lines)
+    });
+    old.symmetric_difference(&new).map(|line| (new.contains(line), *line)).collect()
 }
 
 /// The line up to its colon, if its value is an alias.
@@ -75,6 +74,23 @@ mod tests {
             show_both_ends(&[&removed, &[line(Side::After, added)]], &mut are_explained);
             assert_eq!(are_explained, [false, stays_explained]);
         }
+    }
+
+    #[test]
+    fn reordered_keys_show_all_their_ends_also_beside_other_edits() {
+        let hunk = |old: &str, new: &str| {
+            [(Side::Before, old), (Side::After, new)]
+                .map(|(side, text)| DiffLine::Text(side, 0, text.to_owned()))
+        };
+        let hunks = [
+            hunk("a: 1", "b: 1"),
+            hunk("c: 1", "d: 1"),
+            hunk("b: 1", "c: 1"),
+            hunk("e: 1", "e: 2"),
+        ];
+        let mut are_explained = [false, true, true, true];
+        show_both_ends(&hunks.each_ref().map(|hunk| hunk.as_slice()), &mut are_explained);
+        assert_eq!(are_explained, [false, false, false, true]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Chooses what a review shows of an object that is created or deleted.
 
 use countersign_core::document::ids::Pointer;
-use countersign_core::document::source_edit::SourceEdit;
+use countersign_core::document::source_edit::{SourceEdit, SourceLine};
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::Change;
 use countersign_manifest::document::json::{is_blank, list, text};
@@ -106,13 +106,14 @@ pub(super) fn body_fields(change: &Change, causes: &[Pointer]) -> Vec<FieldView>
     fields
 }
 
-/// A root often gives the same patches to each Flux Kustomization. The rows of its objects have their effect.
+/// A root often gives the same patches to each Flux Kustomization. They say nothing about a new one.
 pub(super) fn fold_inherited_patches(parts: &mut Vec<Part>, change: &Change, plan: &PlanDocument) {
     let count = list(&change.after, "/spec/patches").len();
     if change.id.group != "kustomize.toolkit.fluxcd.io"
         || count == 0
         || !plan.effect.target.is_entry_point()
         || plan.proposal.sources.iter().any(may_edit_patches)
+        || !plan.proposal.sources.iter().any(|edit| adds_manifest_of(edit, change))
         || plan.effect.gap_records().any(|gap| BuildGap::of_side(&gap.after).is_about(&change.id))
     {
         return;
@@ -121,6 +122,16 @@ pub(super) fn fold_inherited_patches(parts: &mut Vec<Part>, change: &Change, pla
     parts.retain(|part| !part.field().is_some_and(is_patch));
     let says = format!("patches: {count} (--full shows them)");
     parts.push(Part::Counted(vec![Span::text(says)]));
+}
+
+/// An older file may have patches of its own.
+fn adds_manifest_of(edit: &SourceEdit, change: &Change) -> bool {
+    let hunks = edit.hunks().filter(|_| edit.before.is_none()).unwrap_or_default();
+    let lines =
+        Vec::from_iter(hunks.iter().flat_map(|hunk| hunk.lines).filter_map(SourceLine::visible));
+    [&change.id.group, &change.id.name]
+        .iter()
+        .all(|word| lines.iter().any(|line| line.contains(*word)))
 }
 
 /// A file that is hidden as a whole may have anything.

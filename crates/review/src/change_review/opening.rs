@@ -119,7 +119,10 @@ pub(super) fn danger(
         }
         (Some(word), _) => (word.to_owned(), worst),
         (None, Some(blocked)) => (REFUSAL.to_owned(), blocked),
-        (None, None) => (labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase(), worst),
+        (None, None) => {
+            let flag = labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase();
+            (if object.is_conditional { format!("{flag} (possible)") } else { flag }, worst)
+        }
     };
     Some((word, about_one(position, entries)?))
 }

@@ -14,14 +14,13 @@ const VALUES: [&str; 2] = ["/spec/values/", "/spec/source/helm/valuesObject/"];
 /// What a value and the field that it becomes have in common.
 #[derive(PartialEq, Eq, Hash)]
 struct Setting {
-    /// The last part of the label, such as `memory` or the name of a variable.
+    /// The end of the label, such as `memory` or the name of a variable.
     name: String,
     before: Option<String>,
     after: Option<String>,
 }
 
-/// Takes nested rows. A value stays unless each equal edit has a field of its own, since the chart may
-/// ignore one of them.
+/// Takes nested rows. Values with equal edits stay, since the chart may ignore one of them.
 pub(super) fn drop_from_releases(rows: &mut [Row]) {
     for release in rows.chunk_by_mut(|_, next| next.is_nested) {
         let Some((heading, objects)) = release.split_first_mut() else { continue };
@@ -30,7 +29,8 @@ pub(super) fn drop_from_releases(rows: &mut [Row]) {
         let rendered = count(fields.flat_map(|field| [setting(field), image_tag(field)]).flatten());
         let written = count(heading.description.fields().filter_map(value));
         let is_repeated = |part: &Part| {
-            part.field().and_then(value).is_some_and(|own| rendered.get(&own) >= written.get(&own))
+            let own = part.field().and_then(value);
+            own.is_some_and(|own| rendered.contains_key(&own) && written.get(&own) == Some(&1))
         };
         heading.description.parts.retain(|part| !is_repeated(part));
     }
@@ -51,7 +51,10 @@ fn value(field: &FieldView) -> Option<Setting> {
 
 fn setting(field: &FieldView) -> Option<Setting> {
     let label = field.label.strip_suffix(".value").unwrap_or(&field.label);
-    let name = label.rsplit(['.', '[', ']']).find(|part| !part.is_empty())?.to_owned();
+    // Many switches have the same name, such as `enabled`.
+    let is_switch = field.after.as_deref().is_some_and(|value| bare(value).parse::<bool>().is_ok());
+    let parts = label.rsplit(['.', '[', ']']).filter(|part| !part.is_empty());
+    let name = Vec::from_iter(parts.take(if is_switch { 2 } else { 1 })).join(".");
     // Long texts are not equal by chance, and charts put them under other names.
     let is_long = field.is_text
         && field.before.iter().chain(&field.after).any(|text| text.lines().count() > 3);

@@ -9,6 +9,7 @@ use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
 use super::assignments::{Assignment, assignments, only_replacement, replaced_values, unfold};
+use super::bulk;
 use super::comments::{comment_in, without_comment};
 use super::rows::Entry;
 use crate::text_diff::{DiffLine, texts_on};
@@ -46,6 +47,8 @@ pub(super) struct RowValues {
     line_pairs: HashSet<[String; 2]>,
     /// The kinds and names of the objects.
     objects: HashSet<[String; 2]>,
+    /// Whether one of them is a definition whose schema is edited.
+    has_edited_schema: bool,
 }
 
 impl RowValues {
@@ -64,6 +67,8 @@ impl RowValues {
             }
             let mut edited_texts = HashSet::new();
             for difference in diff::structural(&change.before, &change.after) {
+                values.has_edited_schema |= bulk::is_definition(change)
+                    && difference.path.as_str().starts_with("/spec/versions");
                 // A document inside a text has many differences, all with the path of that text.
                 let texts = [&change.before, &change.after]
                     .map(|side| text(side, difference.path.as_str()));
@@ -214,6 +219,12 @@ impl RowValues {
         self.objects
             .iter()
             .any(|[own_kind, own_name]| own_kind == kind && own_name.contains(fixed_part))
+    }
+
+    /// Whether a hunk lies in the schema of a definition, and the rows reflect it.
+    pub(super) fn have_schema(&self, hunk: &[DiffLine]) -> bool {
+        let is_in_schema = matches!(hunk.first(), Some(DiffLine::Meta(place)) if place.contains("> openAPIV3Schema"));
+        is_in_schema && self.has_edited_schema && !self.leave_out(hunk)
     }
 
     /// Whether a new text of a row has these two lines, one after the other.

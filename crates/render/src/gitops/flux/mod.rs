@@ -1,5 +1,6 @@
 //! What Flux's source, kustomize and helm controllers do before they apply objects.
 
+mod catalog;
 pub(super) mod generated;
 pub(super) mod instance;
 pub(super) mod kustomization;

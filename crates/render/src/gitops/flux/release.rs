@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::kustomization::add_patches;
 use super::source::{self, not_in_git};
-use super::{set_common_metadata, values};
+use super::{catalog, set_common_metadata, values};
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
 use crate::gitops::engine::Engine;
@@ -129,7 +129,10 @@ fn from_template(
     let (engine, reference, name) = (context.engine, spec.at("sourceRef"), spec.text("chart"));
     let (tree, folder) = if reference.text("kind") == "HelmRepository" {
         inputs.chart = name.rsplit('/').next().map(str::to_owned);
-        let source = context.lookup(by, reference, inputs).ok_or_else(|| not_in_git(reference))?;
+        let source = context
+            .lookup(by, reference, inputs)
+            .or_else(|| catalog::helm_repository(context, by, reference, inputs))
+            .ok_or_else(|| not_in_git(reference))?;
         let version = plain(spec.at("version"));
         (engine.download_chart(source.text("spec/url"), name, &version, inputs)?, String::new())
     } else if name.is_empty() {

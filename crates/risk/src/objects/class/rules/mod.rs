@@ -41,6 +41,7 @@ mod replaced_routes;
 mod routing;
 pub(super) mod unnamed;
 mod workload;
+mod unaffected_neighbors;
 
 use super::rule_context::{Findings, RuleContext};
 

@@ -4,19 +4,15 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::json::scalars;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::unaffected_neighbors::{self, keeps_scope};
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::label_selector;
-use crate::objects::object_fields::{
-    VERSION_LABELS, has_text, is_true_at, labels, list, members, sources, strings, text,
-};
+use crate::objects::object_fields::{has_text, is_true_at, list, members, sources, strings, text};
 use crate::rules::Match;
 use crate::rules::pattern::glob;
-
-const MONITOR_TARGETS: &str = "prometheus.targets-changed";
 
 /// When the finding of a built-in rule does not hold.
 struct Exception {
@@ -26,7 +22,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 25] = [
+const EXCEPTIONS: [Exception; 26] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -147,7 +143,12 @@ const EXCEPTIONS: [Exception; 25] = [
         says: "only reported before, too",
     },
     Exception {
-        rule: MONITOR_TARGETS,
+        rule: "prometheus.alert-removed",
+        applies: only_renames_alerts,
+        says: "renames an alert; routes and silences that match its old name no longer do",
+    },
+    Exception {
+        rule: "prometheus.targets-changed",
         applies: only_widens_selector,
         says: "selects all that it did",
     },
@@ -180,15 +181,17 @@ pub(super) fn lower_matches(
             matched.says = "".into();
             out.leave_to_people();
         }
-        if let Some(exception) = EXCEPTIONS.iter().find(|exception| exception.rule == matched.rule)
-            && !context.case.rules.is_own(exception.rule)
-            && ((exception.applies)(context.before(), context.after())
-                || (exception.rule == MONITOR_TARGETS && follows_its_services(context)))
+        let exception = EXCEPTIONS.iter().find(|exception| {
+            exception.rule == matched.rule && (exception.applies)(context.before(), context.after())
+        });
+        let says = exception.map(|exception| exception.says);
+        if let Some(says) = says.or_else(|| unaffected_neighbors::exception(&matched.rule, context))
+            && !context.case.rules.is_own(&matched.rule)
         {
             matched.class = matched.class.min(DISRUPTIVE);
             matched.certainty = POSSIBLE;
             matched.flags = &[];
-            matched.says = exception.says.into();
+            matched.says = says.into();
             out.leave_to_people();
         }
     }
@@ -386,40 +389,20 @@ fn only_widens_selector(before: &Value, after: &Value) -> bool {
     selectors.is_some_and(|(new, old)| selector_covers(new, old)) && keeps_scope(before, after)
 }
 
-/// Whether a monitor keeps all that decides its targets, beside its selector.
-fn keeps_scope(before: &Value, after: &Value) -> bool {
-    let fields = [
-        "/spec/namespaceSelector",
-        "/spec/endpoints",
-        "/spec/podMetricsEndpoints",
-        "/metadata/labels/release",
-    ];
-    fields.iter().all(|field| before.pointer(field) == after.pointer(field))
-}
-
-/// Whether a ServiceMonitor selects other version labels, which the plan gives its Services too.
-fn follows_its_services(context: &RuleContext<'_>) -> bool {
-    let sides = [context.before(), context.after()];
-    let [old_rest, new_rest] = sides.map(|side| {
-        let wanted = members(side, "/spec/selector/matchLabels");
-        let others = Vec::from_iter(wanted.filter(|(name, _)| !VERSION_LABELS.contains(name)));
-        (others, side.pointer("/spec/selector/matchExpressions"))
+/// Whether each alert of a PrometheusRule keeps its name, or all but its name and annotations.
+fn only_renames_alerts(before: &Value, after: &Value) -> bool {
+    let [old, new] = [before, after].map(|side| {
+        let rules = list(side, "/spec/groups").iter().flat_map(|group| list(group, "/rules"));
+        Vec::from_iter(rules.filter(|rule| rule.get("alert").is_some()))
     });
-    let selects = |monitor: &Value, service: &Value| {
-        let selector = monitor.pointer("/spec/selector");
-        selector.is_some_and(|selector| label_selector::matches(selector, labels(service)))
-    };
-    let mut services = context
-        .plan()
-        .updates("Service")
-        .filter(|service| service.id.namespace == context.case.id.namespace)
-        .filter(|service| selects(context.before(), service.before))
-        .peekable();
-    context.kind() == "ServiceMonitor"
-        && old_rest == new_rest
-        && keeps_scope(context.before(), context.after())
-        && services.peek().is_some()
-        && services.all(|service| selects(context.after(), service.after))
+    let condition =
+        |rule: &Value| json!([rule.get("expr"), rule.get("for"), rule.get("labels")]).to_string();
+    let names = BTreeSet::from_iter(new.iter().map(|rule| text(rule, "/alert")));
+    let conditions = BTreeSet::from_iter(new.iter().copied().map(condition));
+    !old.is_empty()
+        && old.iter().all(|rule| {
+            names.contains(text(rule, "/alert")) || conditions.contains(&condition(rule))
+        })
 }
 
 fn only_respells_url(before: &Value, after: &Value) -> bool {

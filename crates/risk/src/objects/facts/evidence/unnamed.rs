@@ -127,10 +127,19 @@ fn unread_secret(graph: &Graph<'_>, gone: &Node<'_>, namesakes: &[&Node<'_>]) ->
 
 fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     let provided = graph.provided(gone, Side::Before);
-    let names: Vec<&str> = provided.iter().chain([gone.id]).map(|id| id.name.as_str()).collect();
+    // Nothing refers to the writer of a Secret, but only to that Secret.
+    let is_writer = SECRET_WRITERS.contains(&type_name(gone.id).as_str()) && !provided.is_empty();
+    let own = Some(gone.id).filter(|_| !is_writer);
+    let names: Vec<&str> = provided.iter().chain(own).map(|id| id.name.as_str()).collect();
     graph.request(|lists| names.iter().for_each(|name| required_lists::mentions(lists, name)));
     let is_naming = |object: &Value| {
-        has_text(object, &|text| names.iter().any(|name| contains_name(text, name)))
+        // An object that is named like its namespace is not meant by all that is in there.
+        let metadata = members(object, "/metadata").filter(|(field, _)| *field != "namespace");
+        let mut parts =
+            members(object, "").filter(|(field, _)| *field != "metadata").chain(metadata);
+        parts.any(|(_, part)| {
+            has_text(part, &|text| names.iter().any(|name| contains_name(text, name)))
+        })
     };
     let namesakes = namesakes(graph, gone);
     // In a namespace with such a Secret of its own, the bare name means that one.

@@ -1,0 +1,83 @@
+//! A repository may only offer parts, which clusters elsewhere combine.
+
+use super::WEB;
+use super::diff::{FLUX, without_project};
+use super::nothing_invented::{application, review};
+
+const RELEASE: &str = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}
+spec: {chart: {spec: {chart: web, version: 1.0.0, sourceRef: {kind: HelmRepository, name: charts, namespace: flux-system}}}}\n";
+const SOURCE: &str = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: HelmRepository
+metadata: {name: charts, namespace: flux-system}\nspec: {url: 'https://charts.example'}\n";
+const COMPONENT: &str =
+    "apiVersion: kustomize.config.k8s.io/v1alpha1\nkind: Component\nresources: [app.yaml]\n";
+
+#[test]
+fn a_release_finds_its_only_source_in_another_directory() {
+    let other_url = SOURCE.replace("charts.example", "other.example");
+    let other_name = SOURCE.replace("name: charts", "name: other");
+    for (path, other, is_found) in [
+        ("sources/other.yaml", &other_name, true),
+        ("mirrors/charts.yaml", &other_url, false),
+        ("apps/web/source.yaml", &other_name, false),
+    ] {
+        let team = without_project(&[
+            ("apps/web/release.yaml", RELEASE),
+            ("sources/charts.yaml", SOURCE),
+            (path, other),
+        ]);
+        let text = review(&team, "sed -i s/1.0.0/1.1.0/ apps/web/release.yaml");
+        assert_eq!(text.contains("Not downloaded from https://charts.example"), is_found, "{text}");
+        assert_eq!(text.contains("has no HelmRepository"), !is_found, "{text}");
+    }
+}
+
+#[test]
+fn a_component_that_needs_its_consumer_is_called_one() {
+    let replacing = format!(
+        "{COMPONENT}replacements: [{{source: {{kind: ConfigMap, name: settings}}, targets: [{{select: {{name: app}}}}]}}]\n"
+    );
+    let team = without_project(&[
+        ("components/web/kustomization.yaml", &replacing),
+        ("components/web/app.yaml", &application("path: app")),
+        ("app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i 's/name: app/name: web/' components/web/app.yaml");
+    assert!(text.contains("as a component that nothing here includes"), "{text}");
+}
+
+#[test]
+fn a_role_that_leaves_another_part_may_only_move() {
+    let role =
+        "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: reader}
+rules: [{apiGroups: [''], resources: [secrets], verbs: [list]}]\n";
+    for (old, new, start) in
+        [("dns", "mail", "ESCALATION (possible)"), ("dev", "prod", "ESCALATION in prod")]
+    {
+        let team = without_project(&[
+            (&format!("parts/{old}/app.yaml"), &FLUX.replace("app,", "one,")),
+            (&format!("parts/{new}/app.yaml"), &FLUX.replace("app,", "two,")),
+            ("one/web.yaml", WEB),
+            ("one/role.yaml", role),
+            ("two/web.yaml", &WEB.replace("web", "db")),
+        ]);
+        let text = review(&team, "git mv one/role.yaml two/");
+        assert!(text.starts_with(start) && text.contains("DENIED"), "{text}");
+    }
+}
+
+#[test]
+fn another_url_prunes_nothing_if_only_releases_use_the_source() {
+    let source = SOURCE.replace("HelmRepository", "GitRepository");
+    let release = RELEASE.replace("HelmRepository", "GitRepository");
+    let user = FLUX.replace("app,", "remote,").replace("name: flux-system", "name: charts");
+    for (other, is_outage) in [(WEB, false), (user.as_str(), true)] {
+        let team = without_project(&[
+            ("cluster/app.yaml", FLUX),
+            ("app/source.yaml", &source),
+            ("app/release.yaml", &release),
+            ("app/other.yaml", other),
+        ]);
+        let text = review(&team, "sed -i s/charts.example/fork.example/ app/source.yaml");
+        assert_eq!(text.starts_with("OUTAGE"), is_outage, "{text}");
+    }
+}
