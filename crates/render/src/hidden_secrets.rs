@@ -89,6 +89,7 @@ pub(crate) fn compare(before: &Manifests, after: &Manifests) -> Vec<ComparedSecr
             after: new.digest.clone(),
             values_differ: old.of_values != new.of_values || old.varying_keys != new.varying_keys,
             varying_keys: &old.varying_keys & &new.varying_keys,
+            becomes_random: !new.varying_keys.is_subset(&old.varying_keys),
         });
     }
     compared

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Change, Edge, Effect, Step};
+use countersign_plan::built::is_varying;
+use countersign_plan::diff;
 use countersign_risk::objects::blast_radius;
 use countersign_risk::objects::facts::edge_types::is_admitted_client;
 
@@ -29,7 +31,7 @@ pub(super) fn lines(effect: &Effect, told: &BTreeSet<&ResourceId>, detail: Detai
         steps.leaves().into_values().map(|end| steps.chain(end)).collect();
     chains.retain(|chain| chain.iter().flatten().any(|id| further.contains(id)));
     chains.sort_by_key(|chain| std::cmp::Reverse(chain.len()));
-    let mut lines: Vec<Line> = chains.iter().take(most).map(|chain| line(chain)).collect();
+    let mut lines: Vec<Line> = chains.iter().take(most).map(|chain| line(chain, effect)).collect();
     let shown: BTreeSet<_> = chains.iter().take(most).flatten().flatten().collect();
     let left = further.iter().filter(|id| !shown.contains(id)).count();
     if left > 0 {
@@ -94,8 +96,19 @@ impl<'a> ShortestPaths<'a> {
     }
 }
 
-fn line(chain: &[BTreeSet<&ResourceId>]) -> Line {
-    let mut line = vec![Span::text("Also affects ")];
+/// Whether nothing changes but values that are random or looked up.
+fn only_varies(change: &Change) -> bool {
+    let differences = diff::structural(&change.before, &change.after);
+    !differences.is_empty()
+        && differences
+            .iter()
+            .all(|difference| difference.after.iter().any(|value| is_varying(value)))
+}
+
+fn line(chain: &[BTreeSet<&ResourceId>], effect: &Effect) -> Line {
+    let is_cause = |change: &&Change| chain.last().is_some_and(|end| end.contains(&change.id));
+    let is_certain = !effect.changes.iter().filter(is_cause).all(only_varies);
+    let mut line = vec![Span::text(if is_certain { "Also affects " } else { "May also affect " })];
     for (place, step) in chain.iter().enumerate() {
         line.extend((place > 0).then(|| Span::text(" -> ")));
         line.extend(describe_step(step));

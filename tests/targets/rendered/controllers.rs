@@ -269,3 +269,52 @@ metadata: {{name: '{{{{ .Release.Name }}}}-setup', {labels}, annotations: {{helm
     );
     assert!(text.contains("Kustomization other still refers to it"), "{text}");
 }
+
+#[test]
+fn a_route_is_not_reached_through_a_deleted_gateway() {
+    let gateway = |name: &str| {
+        format!(
+            "apiVersion: gateway.networking.k8s.io/v1\nkind: Gateway\nmetadata: {{name: {name}, namespace: shop}}
+spec: {{gatewayClassName: edge, listeners: [{{name: http, port: 80, protocol: HTTP}}]}}\n"
+        )
+    };
+    let route = "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {name: web, namespace: shop}
+spec: {parentRefs: [{name: one}], rules: [{backendRefs: [{name: web, port: 80}]}]}\n";
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/one.yaml", &gateway("one")),
+        ("app/two.yaml", &gateway("two")),
+        ("app/route.yaml", route),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/route.yaml");
+    assert!(text.contains("is now reached through shop/two"), "{text}");
+    let text = review(&team, "rm app/two.yaml");
+    assert!(text.starts_with("OUTAGE") && !text.contains("is now reached"), "{text}");
+}
+
+#[test]
+fn a_value_that_becomes_random_may_be_looked_up() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: login}
+stringData: {password: {{ .Values.password | default (randAlphaNum 20) | quote }} }\n";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: chart")),
+        ("chart/Chart.yaml", CHART),
+        ("chart/values.yaml", "password: first-choice\n"),
+        ("chart/templates/secret.yaml", secret),
+    ]);
+    let text = review(&team, "echo 'password: \"\"' >chart/values.yaml");
+    assert!(text.contains("unless the chart looks up the old one"), "{text}");
+}
+
+#[test]
+fn a_long_edit_of_layout_shows_only_its_comments() {
+    let keys: String = (0..80).map(|number| format!("  key{number}: a\n")).collect();
+    let map = format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: a, namespace: shop}}\ndata:\n{keys}"
+    );
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/a.yaml", &map)]);
+    let text = review(&team, "sed -i -e 's/^  /    /' -e 's/key70: a/& # in use/' app/a.yaml");
+    assert!(text.contains("# in use") && !text.contains("key69"), "{text}");
+    let text = review(&team, "sed -i 's/key69: a/key69: b/' app/a.yaml");
+    assert!(text.contains("key69") && !text.contains("No value changes"), "{text}");
+}

@@ -198,6 +198,9 @@ pub struct ComparedSecret {
     pub values_differ: bool,
     /// The keys whose values are random in both versions.
     pub varying_keys: BTreeSet<String>,
+    /// Whether a value is random only in the new version. A chart may look up the old one instead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub becomes_random: bool,
 }
 
 /// The plan's blast radius. Derived; contains no counts that fluctuate at run time.

@@ -227,7 +227,9 @@ pub fn find(effect: &Effect, origin: &Origin, replace: Consent) -> Result<Findin
         *message = tidy(masker.mask_message(message).as_str());
     }
     let mut secrets = origin.report.compared_secrets.clone();
-    secrets.retain(|secret| !secret.values_differ || !secret.varying_keys.is_empty());
+    secrets.retain(|secret| {
+        !secret.values_differ || !secret.varying_keys.is_empty() || secret.becomes_random
+    });
     Ok(Findings { errors, warnings, secrets })
 }
 

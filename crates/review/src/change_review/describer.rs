@@ -340,6 +340,10 @@ impl<'d> Describer<'d> {
             let mut sources = self.page.plan.proposal.sources.iter();
             let may_be_encrypted = sources.any(edits::is_hidden_manifest);
             let (statement, before_keys) = match other_causes.is_empty() {
+                _ if compared.is_some_and(|secret| secret.becomes_random) => (
+                    "A hidden value becomes random, unless the chart looks up the old one",
+                    ", among: ",
+                ),
                 true if may_be_encrypted => {
                     ("A hidden value or its ciphertext changes", ", among: ")
                 }

@@ -428,16 +428,6 @@ fn combine<'e>(
     Some((edit, unrendered.find(|reading| has(*reading)).unwrap_or(otherwise)))
 }
 
-/// A hidden line looks changed even if it only gets another line ending or indentation.
-pub(super) fn note_layout_edits(edits: &mut [Edit], context: ChangeContext<'_>) {
-    let hidden = source_diffs::note(source_diffs::HIDES_A_CHANGE);
-    for edit in edits.iter_mut().filter(|edit| context.is_layout_edit(&edit.path)) {
-        for line in edit.diff.lines.iter_mut().filter(|line| **line == hidden) {
-            *line = source_diffs::note("No value changes. What looks like a secret is hidden.");
-        }
-    }
-}
-
 /// The edits that no plan has.
 pub(super) fn unplanned(edits: &[SourceEdit], context: ChangeContext<'_>) -> Vec<Edit> {
     let masker = context.masker.map(PageMasker::without_plan);

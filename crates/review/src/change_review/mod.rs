@@ -19,6 +19,7 @@ mod hooks;
 mod ignored_edits;
 mod image_items;
 mod markdown;
+mod layout_edits;
 mod moved_lines;
 mod new_object;
 mod new_versions;
@@ -182,7 +183,7 @@ impl<'c> ChangeReview<'c> {
         let all_edits = || plans.iter().flat_map(|plan| &plan.edits);
         let ShownEdits { mut edits, comments } = edits::unexplained(all_edits(), &entries, context);
         edits.extend(edits::unplanned(context.unplanned_edits, context));
-        edits::note_layout_edits(&mut edits, context);
+        layout_edits::shorten(&mut edits, context);
         let mut sources = distinct_sources(&plans);
         let (moved, not_deployed) = undeployed::split_off_moves(&edits, context);
         sources.extend(file_diffs::arrange(&edits, all_edits().chain(&moved), context.detail));

@@ -247,7 +247,15 @@ impl RowValues {
             let is_realigned = all
                 .contains(&Assignment { is_new: !assignment.is_new, ..assignment.clone() })
                 && self.kept_lines.contains(&[assignment.name.clone(), assignment.value.clone()]);
-            if !self.take(&assignment) && !is_realigned {
+            // A build prints the number `1.0` as `1`.
+            let whole = assignment
+                .value
+                .strip_suffix(".0")
+                .map(|whole| Assignment::new(assignment.is_new, &assignment.name, whole));
+            if !self.take(&assignment)
+                && !is_realigned
+                && !whole.is_some_and(|whole| self.take(&whole))
+            {
                 let parts = parts_of(&assignment);
                 has_all &= !parts.is_empty() && parts.iter().all(|part| self.take(part));
             }

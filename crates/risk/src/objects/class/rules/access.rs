@@ -7,7 +7,9 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Flag;
 use serde_json::Value;
 
-use super::rbac_diff::{AddedPermissions, Reach, added_permissions, moves_to_newer_apis};
+use super::rbac_diff::{
+    AddedPermissions, EVERY_VERB, Reach, added_permissions, moves_to_newer_apis,
+};
 use crate::objects::assessment::{ROLE_NARROWED_RULE, SUBJECT_REMOVED_RULE};
 use crate::objects::class::aliases::{ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
 use crate::objects::class::change_kind::ChangeKind;
@@ -109,7 +111,11 @@ fn check_role(context: &RuleContext<'_>, out: &mut Findings) {
 }
 
 fn classify_narrowed_role(context: &RuleContext<'_>, lost: &str, out: &mut Findings) {
-    let says = format!("no longer allows its accounts to {lost}");
+    // They may keep some verbs.
+    let says = format!(
+        "no longer allows its accounts to {}",
+        lost.replacen(EVERY_VERB, "use every verb on", 1)
+    );
     if context.incoming(edge_types::AGGREGATES).next().is_some() {
         return out.add(OUTAGE, POSSIBLE, ROLE_NARROWED_RULE, says);
     }

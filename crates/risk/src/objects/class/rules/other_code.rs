@@ -109,11 +109,23 @@ fn source_of_file(template: &Value, container: &Value, path: &str) -> Option<Val
     Some(if is_told_by_kind { json!([kind]) } else { json!([kind, settings]) })
 }
 
-/// The arguments count only after a command, where they may be a script.
+/// The arguments count only after a command, where they may be a script. Plain settings cannot be one.
 fn command_line(container: &Value) -> Vec<String> {
     let command = list(container, "/command");
     let arguments = if command.is_empty() { &[] } else { list(container, "/args") };
+    let arguments = arguments.iter().filter(|word| !word.as_str().is_some_and(is_plain_setting));
     command.iter().chain(arguments).map(|word| without_version(&to_text(word)).to_owned()).collect()
+}
+
+/// Whether an argument sets an option to a count, a duration or a switch, as `--workers=4` does.
+fn is_plain_setting(argument: &str) -> bool {
+    let Some((name, value)) = argument.strip_prefix("--").and_then(|option| option.split_once('='))
+    else {
+        return false;
+    };
+    let number = value.trim_end_matches(['h', 'm', 's']);
+    name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+        && (number.parse::<u64>().is_ok() || value.parse::<bool>().is_ok())
 }
 
 /// `--version=` for `--version=v1.2.3`, and `team/engine:` for `team/engine:v1.2.3`. Those are no more of a
@@ -136,6 +148,23 @@ fn without_version(argument: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_count_or_a_switch_among_the_arguments_is_no_other_command() {
+        let without = command_line(&json!({"command": ["agent"]}));
+        for (argument, is_routine) in [
+            ("--workers=4", true),
+            ("--log.timeout=30s", true),
+            ("--debug=true", true),
+            ("--plugin=/tmp/a", false),
+            ("--a;b=1", false),
+            ("--exec=sh", false),
+            ("4", false),
+        ] {
+            let with = command_line(&json!({"command": ["agent"], "args": [argument]}));
+            assert_eq!(with == without, is_routine, "{argument}");
+        }
+    }
 
     #[test]
     fn only_a_version_in_a_privileged_command_is_routine() {

@@ -72,6 +72,9 @@ impl AddedPermissions {
     }
 }
 
+/// What a sentence has for the verb `*`.
+pub(super) const EVERY_VERB: &str = "do anything with";
+
 fn describe(held: &[Value], group: &str, resource: &str, verb: &str, name: Option<&str>) -> String {
     let is_held_in_other_group = held.iter().any(|rule| {
         strings(rule, "/apiGroups").any(|other| allows(rule, other, resource, verb, name))
@@ -81,7 +84,7 @@ fn describe(held: &[Value], group: &str, resource: &str, verb: &str, name: Optio
         let first_name = strings(rule, "/resourceNames").next();
         first_name.is_some() && allows(rule, group, resource, verb, first_name)
     });
-    let verb = if verb == "*" { "do anything with" } else { quote::name(verb) };
+    let verb = if verb == "*" { EVERY_VERB } else { quote::name(verb) };
     let permission = match (group, resource) {
         ("*", "*") => format!("{verb} all resources"),
         ("", "*") => format!("{verb} all resources of the core API"),

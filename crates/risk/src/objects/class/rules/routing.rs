@@ -15,7 +15,7 @@ use crate::objects::class::net_effect::routes::{
 };
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::Side;
-use crate::objects::object_fields::{list, members, text};
+use crate::objects::object_fields::{id, list, members, text};
 use crate::rules::quote;
 use crate::rules::references::type_name;
 
@@ -108,6 +108,7 @@ fn check_update(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let is_new = |(entrance, all): &(&Entrance, &BTreeMap<Destination, bool>)| {
         !before.0.contains_key(entrance)
+            && !is_deleted_gateway(context, &entrance.parent)
             && !before.serves(entrance, all)
             && !earlier.is_some_and(|others| others.serves(entrance, all))
     };
@@ -234,4 +235,11 @@ fn backends(table: &RoutingTable) -> impl Iterator<Item = &str> {
 
 fn filters(route: &Value) -> Vec<&Value> {
     list(route, "/spec/rules").iter().flat_map(|rule| list(rule, "/filters")).collect()
+}
+
+/// No request arrives through a parent that the plan deletes.
+fn is_deleted_gateway(context: &RuleContext<'_>, parent: &str) -> bool {
+    let Some((namespace, name)) = parent.split_once('/') else { return false };
+    let gateway = context.change_for(&id("gateway.networking.k8s.io", "Gateway", namespace, name));
+    gateway.is_some_and(|gateway| gateway.after.is_null())
 }
