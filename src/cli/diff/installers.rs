@@ -35,7 +35,8 @@ pub(super) fn about_unused_base(
     directories_of_bases: &BTreeMap<String, String>,
 ) -> Option<String> {
     let directory = target.path.as_str();
-    let neighbor = directories_of_bases.get(split(directory).0)?;
+    let neighbor =
+        directories_of_bases.get(split(directory).0).filter(|base| *base != directory)?;
     environment_of_folder(directory).is_none().then(|| {
         format!("{directory}/ is deployed by itself; no overlay includes it, unlike {neighbor}/")
     })

@@ -165,6 +165,16 @@ fn a_registry_is_read_with_the_login_of_helm() {
     ]);
     assert_eq!(only_source(&by_digest)["pinned"], true);
     assert_eq!(by_digest["ConfigMap web"]["data"]["version"], format!("1.0.0+{}", &digest[7..19]));
+
+    fixture.reads_more = true;
+    let gate = json!({"op": "add", "value": "--feature-gates=DisableChartDigestTracking=true"});
+    let values = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "flux-values"}, "data": {"patch": gate.to_string()}});
+    let untracked = fixture.deploy(&[
+        values,
+        object("OCIRepository", "echo", &format!("url: {url}/echo\nref: {{tag: 1.1.0}}")),
+        object("HelmRelease", "web", "{chart: null, chartRef: {kind: OCIRepository, name: echo}}"),
+    ]);
+    assert_eq!(untracked["ConfigMap web"]["data"]["version"], "1.1.0");
 }
 
 #[test]

@@ -43,12 +43,14 @@ struct Fixture {
     home: tempfile::TempDir,
     controller: Renderer,
     settings: Gitops,
+    reads_more: bool,
 }
 
 impl Fixture {
     fn new(controller: Renderer) -> Self {
         let settings = Gitops { repositories: vec![URL.to_owned()], ..Gitops::default() };
-        let fixture = Self { home: tempfile::tempdir().unwrap(), controller, settings };
+        let fixture =
+            Self { home: tempfile::tempdir().unwrap(), controller, settings, reads_more: false };
         copy_fixture(&fixture.path());
         git(&fixture.path(), &["init", "--quiet"]);
         fixture
@@ -81,7 +83,7 @@ impl Fixture {
             cache: state.join("cache"),
             max_bytes: 1 << 30,
             signs_sources: false,
-            reads_more: false,
+            reads_more: self.reads_more,
             progress: Arc::new(|_| {}),
         };
         let engine = Engine::new(setup, scratch).unwrap();

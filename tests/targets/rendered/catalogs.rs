@@ -81,3 +81,14 @@ fn another_url_prunes_nothing_if_only_releases_use_the_source() {
         assert_eq!(text.starts_with("OUTAGE"), is_outage, "{text}");
     }
 }
+
+#[test]
+fn an_artifact_that_git_does_not_define_is_a_directory_above_the_cluster() {
+    let team = without_project(&[
+        ("k8s/clusters/prod/app.yaml", &FLUX.replace("GitRepository", "OCIRepository")),
+        ("k8s/app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' k8s/app/web.yaml");
+    assert!(text.starts_with("OUTAGE") && !text.contains("ot rendered"), "{text}");
+    assert!(!text.contains("Assumed"), "{text}");
+}

@@ -318,3 +318,50 @@ fn a_long_edit_of_layout_shows_only_its_comments() {
     let text = review(&team, "sed -i 's/key69: a/key69: b/' app/a.yaml");
     assert!(text.contains("key69") && !text.contains("No value changes"), "{text}");
 }
+
+#[test]
+fn flux_updates_the_crds_of_a_chart_only_if_it_is_told_to() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}
+spec: {chart: {spec: {chart: ./chart, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}}\n";
+    let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: bots.bots.example}
+spec: {group: bots.example, scope: Namespaced, names: {kind: Bot, plural: bots, shortNames: [one]}}\n";
+    for (settings, is_updated) in [
+        ("", false),
+        ("upgrade: {crds: Create}, ", false),
+        ("upgrade: {crds: CreateReplace}, ", true),
+    ] {
+        let team = without_project(&[
+            ("cluster/app.yaml", FLUX),
+            ("app/release.yaml", &release.replacen("spec: {", &format!("spec: {{{settings}"), 1)),
+            ("chart/Chart.yaml", CHART),
+            ("chart/crds/bots.yaml", definition),
+        ]);
+        let text = review(&team, "sed -i s/one/two/ chart/crds/bots.yaml");
+        assert_eq!(text.contains("Flux does not update it"), !is_updated, "{text}");
+    }
+}
+
+#[test]
+fn a_generated_config_map_is_one_update_without_pruning_too() {
+    let team = without_project(&[
+        ("cluster/app.yaml", &FLUX.replace("prune: true", "prune: false")),
+        (
+            "app/kustomization.yaml",
+            "configMapGenerator: [{name: a, namespace: shop, literals: [size=one, kept=yes]}]\n",
+        ),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/kustomization.yaml");
+    assert!(text.contains("~ ConfigMap shop/a-*") && !text.contains("data.kept"), "{text}");
+}
+
+#[test]
+fn an_unexamined_deletion_shows_its_spec() {
+    let bot = "apiVersion: bots.example/v1\nkind: Bot\nmetadata: {name: a, namespace: shop}\nspec: {destroy: false}\n";
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/web.yaml", WEB),
+        ("app/bot.yaml", bot),
+    ]);
+    let text = review(&team, "rm app/bot.yaml");
+    assert!(text.starts_with("UNEXAMINED") && text.contains("-destroy: false"), "{text}");
+}

@@ -391,7 +391,7 @@ fn a_chart_that_cannot_be_rendered_gives_up_no_definition() {
         "sed -i 's/GitRepository, name: flux-system/HelmRepository, name: far/' app/release.yaml";
     let text = team.ok(&with_programs(&format!("{edit}; cs -q diff")));
     assert!(text.contains("Not rendered, and not deleted: CustomResourceDefinition"), "{text}");
-    assert!(!text.contains("leaves its application") && !text.contains("to forget"), "{text}");
+    assert!(!text.contains("no longer deploys it") && !text.contains("to forget"), "{text}");
 }
 
 #[test]

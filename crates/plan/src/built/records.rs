@@ -139,7 +139,7 @@ pub(super) fn assess(change: &ChangeView<'_>) -> Option<Assessment> {
             // Another application may have it too, in a part that was not read.
             certain(
                 "gitops.left-behind",
-                "the object stays in the cluster, but leaves its application",
+                "stays in the cluster, although its application no longer deploys it",
             )
         }
         Record::BuildInputs => {

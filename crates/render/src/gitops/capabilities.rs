@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
+use countersign_manifest::document::json::all_strings;
 use countersign_manifest::image::Image;
 use countersign_risk::objects::facts::Question;
 use serde_json::Value;
@@ -29,6 +30,8 @@ pub(super) struct Capabilities {
     apis: BTreeMap<String, BTreeMap<String, BTreeSet<String>>>,
     /// The clusters whose Flux takes an unset variable for an empty one.
     lenient: BTreeSet<String>,
+    /// The clusters whose Flux adds no digest to the version of a chart.
+    without_chart_digests: BTreeSet<String>,
     /// What the builds of this pass were told.
     answers: Mutex<Vec<Answer>>,
 }
@@ -36,6 +39,7 @@ pub(super) struct Capabilities {
 enum Answer {
     Apis { question: ApiQuestion, apis: BTreeSet<String> },
     StrictFlux { cluster: String },
+    ChartDigests { cluster: String },
 }
 
 struct ApiQuestion {
@@ -54,6 +58,9 @@ impl Capabilities {
         if output.has_lenient_flux {
             self.lenient.insert(by.destination.clone());
         }
+        if output.disables_chart_digests {
+            self.without_chart_digests.insert(by.destination.clone());
+        }
     }
 
     /// Ends a pass. Returns whether every build was told what is known in the end.
@@ -63,6 +70,7 @@ impl Capabilities {
         answers.iter().all(|answer| match answer {
             Answer::Apis { question, apis } => self.apis_for(question) == *apis,
             Answer::StrictFlux { cluster } => !self.lenient.contains(cluster),
+            Answer::ChartDigests { cluster } => !self.without_chart_digests.contains(cluster),
         })
     }
 
@@ -74,6 +82,15 @@ impl Capabilities {
             self.remember(Answer::StrictFlux { cluster: application.home.clone() });
         }
         is_lenient
+    }
+
+    /// Whether the Flux which installs a release adds the digest of its chart to the version.
+    pub(super) fn tracks_chart_digests(&self, release: &Application) -> bool {
+        let is_tracking = !self.without_chart_digests.contains(&release.home);
+        if is_tracking {
+            self.remember(Answer::ChartDigests { cluster: release.home.clone() });
+        }
+        is_tracking
     }
 
     fn remember(&self, answer: Answer) {
@@ -155,4 +172,13 @@ pub(super) fn is_lenient_flux(object: &Value) -> bool {
     }
     let mut numbers = version.trim_start_matches(['v', '~']).split('.').map(str::parse::<u64>);
     matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if [major, minor] < first_strict)
+}
+
+/// Whether an object installs Flux, or holds the values for that, with this feature gate of helm-controller.
+pub(super) fn disables_chart_digests(object: &Value) -> bool {
+    let [kind, _, name] = object.identity();
+    let may_set_up_flux =
+        name.contains("flux") || name == "helm-controller" || kind == "FluxInstance";
+    may_set_up_flux
+        && all_strings(object).any(|text| text.contains("DisableChartDigestTracking=true"))
 }

@@ -14,8 +14,10 @@ use serde_json::Value;
 
 use super::application::{Application, Kind};
 use super::discover::Node;
+use super::flux::release;
 use super::manifests::Layout;
 use super::pattern::{Wildcard, glob};
+use super::placement::Placed;
 use super::prune::has_flux_mark;
 use super::value::Fields;
 use crate::will_not_apply::{BuildReport, subject};
@@ -46,7 +48,7 @@ pub(super) fn report(old: &Layout<'_>, new: &Layout<'_>, report: &mut BuildRepor
             }
             if let ([old_owner], [owner]) = (old_owners.as_slice(), owners.as_slice())
                 && let applications = [&old_owner.application, &owner.application]
-                && let Some(edit) = ignored_edit(applications, [&old_file.text, &file.text])
+                && let Some(edit) = ignored_edit(applications, [old_file, file])
             {
                 let starts_sync = edit.warnings.iter().any(|one| one.ignored_field().is_some());
                 ignored.push((path, edit));
@@ -81,8 +83,13 @@ pub(super) fn of_suspended(old: &[&Node], changed: &[&Node]) -> Vec<PlanWarning>
 }
 
 /// Both arguments have the old and the new side.
-fn ignored_edit(owners: [&Application; 2], texts: [&String; 2]) -> Option<IgnoredEdit> {
+fn ignored_edit(owners: [&Application; 2], files: [&Placed; 2]) -> Option<IgnoredEdit> {
     let [old_owner, owner] = owners;
+    let texts = files.map(|file| &file.text);
+    if owner.kind == Kind::HelmRelease {
+        let [_, file] = files;
+        return ignored_by_helm(old_owner, owner, file);
+    }
     let is_flux =
         owner.kind == Kind::Kustomization && texts.iter().any(|text| text.contains(FLUX_PREFIX));
     if !is_flux && !old_owner.spec().has("ignoreDifferences") {
@@ -95,6 +102,24 @@ fn ignored_edit(owners: [&Application; 2], texts: [&String; 2]) -> Option<Ignore
         false if hook::is_made_anew(&after) => None,
         false => ignored_by_argo_cd(owners, before, after),
     }
+}
+
+/// Source: `applyCRDs` in helm-controller.
+fn ignored_by_helm(
+    old_owner: &Application,
+    owner: &Application,
+    file: &Placed,
+) -> Option<IgnoredEdit> {
+    let replaces = |action: &str| owner.spec().at(action).text("crds") == "CreateReplace";
+    let is_installed_anew =
+        old_owner.id() != owner.id() || release::name(old_owner) != release::name(owner);
+    if !file.is_chart_crd || replaces("upgrade") || (is_installed_anew && replaces("install")) {
+        return None;
+    }
+    let definition = first_document(file.text.as_bytes()).ok()??;
+    let message = "Flux does not update it without `upgrade.crds: CreateReplace`".to_owned();
+    let warnings = vec![warning(&definition, message)];
+    Some(IgnoredEdit { warnings, kept_fields: vec![Pointer::default()], waits_for: None })
 }
 
 fn ignored_by_flux(object: &Value) -> Option<IgnoredEdit> {

@@ -331,7 +331,7 @@ impl Engine {
         let changed: Vec<&Node> =
             new.iter().copied().filter(|node| !known.remove(&node.fingerprint())).collect();
         let transition = self.conclude(Transition::new(self, before, after))?;
-        let marker = Marker::new(&transition, &old, self.setup.signs_sources);
+        let marker = Marker::new(&transition, &old, &self.setup);
         // An edit of a value that a chart ignores changes no application.
         found.report.warnings = self.conclude(Ok(self.warnings_of_releases(&old, &new)))?;
         if changed.is_empty() && known.is_empty() && !marker.finds_recreation() {

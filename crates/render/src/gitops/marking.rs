@@ -3,13 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::emit;
 use countersign_plan::built::marks::{self, CAUSE, Cause, Listed, OBJECTS_LISTED, OWNER, WAITING};
 use countersign_plan::built::records::LEFT_ACCESS;
+use countersign_risk::objects::class::generated_stem;
 use serde_json::{Value, json};
 
 use super::application::Kind;
 use super::discover::Node;
+use super::engine::Setup;
 use super::failure::Built;
 use super::manifests::{Layout, record};
 use super::ownership::{Fate, Risk, Transition};
@@ -27,6 +30,8 @@ pub(super) struct Marker<'t, 'd> {
     fully_known: BTreeSet<String>,
     /// Without `sign-sources`, an edited application is not marked, as in the plans that exist.
     marks_edits: bool,
+    /// Before edition 2, an old generation of a ConfigMap that is not pruned is a record.
+    pairs_generations: bool,
 }
 
 /// Renames the annotations of a manifest that would pass for marks.
@@ -86,6 +91,15 @@ pub(super) fn mark_waiting(old: &Layout<'_>, new: &mut Layout<'_>) -> Built<()> 
     Ok(())
 }
 
+/// The namespace and the name without its hash, if the file has a generated ConfigMap.
+fn generated_name(file: &Placed) -> Option<[String; 2]> {
+    if !file.path.contains("/configmap-") {
+        return None;
+    }
+    let id = ResourceRef::from_object(&read(file).ok()?)?.id();
+    Some([id.namespace.clone(), generated_stem(&id)?.to_owned()])
+}
+
 fn is_kept_definition(file: &Placed, owner: &Node) -> bool {
     file.is_chart_crd && owner.application.kind == Kind::HelmRelease
 }
@@ -94,8 +108,9 @@ impl<'t, 'd> Marker<'t, 'd> {
     pub(super) fn new(
         transition: &'t Transition<'d>,
         selected: &'t [&'d Node],
-        marks_edits: bool,
+        setup: &Setup,
     ) -> Self {
+        let marks_edits = setup.signs_sources;
         let recreated = selected.iter().filter(|node| transition.may_be_recreated(node));
         let recreated = recreated.copied().map(std::ptr::from_ref).collect();
         let mut known = selected.to_vec();
@@ -103,7 +118,14 @@ impl<'t, 'd> Marker<'t, 'd> {
             node.inputs.gaps.is_empty() && (marks_edits || node.inputs.conditional.is_empty())
         });
         let fully_known = transition.before.fully_known(&known);
-        Self { transition, selected, recreated, fully_known, marks_edits }
+        Self {
+            transition,
+            selected,
+            recreated,
+            fully_known,
+            marks_edits,
+            pairs_generations: setup.reads_more,
+        }
     }
 
     /// Whether objects are at risk even if no application of the target builds anything else.
@@ -112,11 +134,19 @@ impl<'t, 'd> Marker<'t, 'd> {
     }
 
     pub(super) fn mark(&self, old: &mut Layout<'d>, new: &mut Layout<'d>) -> Built<()> {
+        let added =
+            new.iter().filter(|(path, _)| self.pairs_generations && !old.contains_key(*path));
+        let generated =
+            BTreeSet::from_iter(added.filter_map(|(_, (file, _))| generated_name(file)));
         for (path, (file, owners)) in old.iter_mut().filter(|(_, (file, _))| !file.is_record()) {
             match new.get_mut(path) {
                 Some((new_file, new_owners)) => {
                     self.mark_kept(file, owners, new_file, new_owners)?
                 }
+                // Whether or not it is pruned, it is one update with its next generation.
+                None if !generated.is_empty()
+                    && generated_name(file).is_some_and(|name| generated.contains(&name))
+                    && self.is_left_behind(file, owners)? => {}
                 None => self.mark_removed(file, owners)?,
             }
         }
@@ -134,6 +164,13 @@ impl<'t, 'd> Marker<'t, 'd> {
     fn hides_uninstalled_objects(&self, node: &Node) -> bool {
         !node.inputs.gaps.is_empty()
             && self.transition.reinstallation(node) == Some(Cause::ChartRenamed)
+    }
+
+    fn is_left_behind(&self, file: &Placed, owners: &[&Node]) -> Built<bool> {
+        let object = read(file)?;
+        Ok(owners
+            .iter()
+            .all(|owner| matches!(self.transition.fate(&object, owner), Fate::LeftBehind(_))))
     }
 
     /// Marks an object that only the old side has.

@@ -99,6 +99,7 @@ impl Engine {
         if old_objects.len() != new_objects.len()
             || before.scopes != after.scopes
             || before.has_lenient_flux != after.has_lenient_flux
+            || before.disables_chart_digests != after.disables_chart_digests
         {
             return everything;
         }

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::RenderError;
 use super::application::Kind;
-use super::capabilities::{apis_of, is_lenient_flux};
+use super::capabilities::{apis_of, disables_chart_digests, is_lenient_flux};
 use super::engine::Engine;
 use super::failure::{Built, Failure};
 use super::flux::generated;
@@ -58,6 +58,8 @@ pub(super) struct Output {
     pub(super) apis: BTreeMap<String, bool>,
     /// Whether it has a kustomize-controller that takes an unset variable for an empty one.
     pub(super) has_lenient_flux: bool,
+    /// Whether it has a helm-controller that adds no digest to the version of a chart.
+    pub(super) disables_chart_digests: bool,
     /// Whether it has an Argo CD that reads `Prune=` and `Delete=` only from objects.
     pub(super) has_old_argo_cd: bool,
     /// The custom kinds that it uses.
@@ -105,6 +107,7 @@ impl Output {
             let (group, kind) = value.group_kind();
             found.apis.extend(apis_of(value).into_iter().map(|api| (api, *is_chart_crd)));
             found.has_lenient_flux |= is_lenient_flux(value);
+            found.disables_chart_digests |= disables_chart_digests(value);
             found.has_old_argo_cd |= is_old_argo_cd(value);
             found.secret_values.extend(secret_values(value));
             found.controls.extend(generated::artifacts(value));

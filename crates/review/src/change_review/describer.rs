@@ -246,7 +246,11 @@ impl<'d> Describer<'d> {
         } else if self.context.detail == Detail::Full {
             vec![new_object::body(change)]
         } else if change.after.is_null() {
-            new_object::of_deleted(change)
+            let mut fields = new_object::of_deleted(change);
+            if self.page.assessments.get(item.index).is_some_and(|rules| rules.unexamined) {
+                fields.extend(new_object::deleted_spec(change));
+            }
+            fields
         } else {
             let (metadata, is_whole) = new_object::metadata_fields(change);
             if !is_whole || new_object::is_secret(change) {

@@ -12,6 +12,7 @@ use countersign_risk::objects::object_fields::annotation;
 use serde_json::{Map, Value};
 
 use super::object::Part;
+use crate::built;
 use crate::field_change::{self, FieldView, format_value};
 use crate::span::Span;
 
@@ -232,6 +233,19 @@ pub(super) fn of_deleted(change: &Change) -> Vec<FieldView> {
     shown.dedup_by_key(|(_, value)| *value);
     let fields = shown.into_iter().map(|(label, value)| removed(label, &value.into()));
     fields.chain(way_into_cluster(change)).collect()
+}
+
+/// Where no rule knows what a deletion does, its reader needs the `spec` to judge it.
+pub(super) fn deleted_spec(change: &Change) -> Option<FieldView> {
+    const MAX_LINES: usize = 40;
+    let spec = change.before.get("spec").filter(|_| !built::is_application(&change.id))?;
+    let text = field_change::to_text(spec);
+    let is_short = text.lines().count() <= MAX_LINES;
+    is_short.then(|| FieldView {
+        before: Some(text),
+        is_text: true,
+        ..removed("spec", &Value::Null)
+    })
 }
 
 /// How clients outside the cluster reach a deleted Service. No other object names those clients.

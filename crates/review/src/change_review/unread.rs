@@ -68,8 +68,14 @@ pub(super) fn lines(
     if !effect.is_broken() {
         let applications = items.iter().filter(|item| is_application(item));
         let reasons = applications.filter_map(|item| {
-            let is_rendered = is_only_unset_variables(effect.changes.get(item.index)?);
-            let start = if is_rendered { "May not apply: " } else { "Not rendered: " };
+            let record = effect.changes.get(item.index)?;
+            let start = if is_only_unset_variables(record) {
+                "May not apply: "
+            } else if BuildGap::of(&record.before, &record.after).has_only(GapCause::Conflict) {
+                "Conflict: "
+            } else {
+                "Not rendered: "
+            };
             Some(((start, reason_of(effect, item, context)?), &item.id))
         });
         for ((start, reason), mut ids) in group_by(reasons) {

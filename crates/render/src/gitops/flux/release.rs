@@ -107,7 +107,10 @@ fn chart(context: &Context<'_>, by: &Application, inputs: &mut Inputs) -> Built<
             }
             let tree = &source::files(context, by, reference, "", inputs)?;
             let chart = engine.chart(Place { tree, folder: "" }, inputs)?;
-            if tree.is_local || kind != "OCIRepository" {
+            if tree.is_local
+                || kind != "OCIRepository"
+                || (engine.setup.reads_more && !context.capabilities.tracks_chart_digests(by))
+            {
                 return Ok(chart);
             }
             let mut metadata = engine.chart_file(&chart.files, "Chart.yaml")?;

@@ -7,6 +7,7 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use serde_json::Value;
 
 use super::generated;
+use crate::discovery::repository::ancestors_and_root;
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
 use crate::gitops::download::{Puller, Revision};
@@ -39,6 +40,27 @@ fn revision<'s>(spec: &'s Value, fields: &[&str], default: &'s str) -> Revision<
 
 fn git_revision(spec: &Value) -> Revision<'_> {
     revision(spec, &["commit", "name", "semver", "tag", "branch"], "master")
+}
+
+/// Where this repository has the `path` of a Kustomization whose source is an artifact that Git does not
+/// define. Tools that bootstrap Flux push a directory above the entry point as that artifact.
+pub(super) fn pushed_path(
+    context: &Context<'_>,
+    by: &Application,
+    path: &str,
+    inputs: &mut Inputs,
+) -> Option<String> {
+    let reference = by.spec().at("sourceRef");
+    if !context.engine.setup.reads_more
+        || [reference.text("kind"), reference.text("name")] != ["OCIRepository", "flux-system"]
+        || path.is_empty()
+        || context.lookup(by, reference, inputs).is_some()
+    {
+        return None;
+    }
+    let entry_point = context.folder();
+    let places = ancestors_and_root(&entry_point).map(|above| join(above, path));
+    places.filter(|place| context.local.is_folder(place)).last()
 }
 
 /// The files of a source, of which the caller wants `path`.
