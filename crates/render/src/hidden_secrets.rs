@@ -28,6 +28,8 @@ pub struct HiddenSecret {
     /// The digest of all but its metadata and its random values.
     of_values: String,
     varying_keys: BTreeSet<String>,
+    /// The digest of each other value.
+    fixed_values: BTreeMap<String, String>,
 }
 
 impl HiddenSecret {
@@ -43,9 +45,20 @@ impl HiddenSecret {
             data.extract_if(.., |_, value| is_varying(value)).map(|(key, _)| key).collect();
         Self {
             digest: format!("sha256:{}", digest(secret)),
+            fixed_values: data
+                .iter()
+                .map(|(key, value)| (key.clone(), digest(value)))
+                .collect_map(),
             of_values: digest(&(values, data)),
             varying_keys,
         }
+    }
+
+    /// Whether a fixed value is random in `new`, and no other value changes.
+    fn only_becomes_random(&self, new: &Self) -> bool {
+        let mut kept = self.fixed_values.clone();
+        kept.retain(|key, _| !new.varying_keys.contains(key));
+        kept.len() < self.fixed_values.len() && kept == new.fixed_values
     }
 }
 
@@ -89,7 +102,7 @@ pub(crate) fn compare(before: &Manifests, after: &Manifests) -> Vec<ComparedSecr
             after: new.digest.clone(),
             values_differ: old.of_values != new.of_values || old.varying_keys != new.varying_keys,
             varying_keys: &old.varying_keys & &new.varying_keys,
-            becomes_random: !new.varying_keys.is_subset(&old.varying_keys),
+            becomes_random: old.only_becomes_random(new),
         });
     }
     compared
@@ -112,6 +125,15 @@ mod tests {
             files: [("a.yaml".to_owned(), emit::document(&secret))].into(),
             secrets,
             ..Manifests::default()
+        }
+    }
+
+    #[test]
+    fn a_random_value_does_not_hide_the_change_of_a_fixed_one() {
+        let before = build("a", &json!({"user": "one", "seed": "chosen"}));
+        for (user, becomes_random) in [("one", true), ("two", false)] {
+            let after = build("a", &json!({"user": user, "seed": "unknown--varies-0a"}));
+            assert_eq!(compare(&before, &after)[0].becomes_random, becomes_random);
         }
     }
 

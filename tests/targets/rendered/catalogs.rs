@@ -62,23 +62,8 @@ rules: [{apiGroups: [''], resources: [secrets], verbs: [list]}]\n";
         ]);
         let text = review(&team, "git mv one/role.yaml two/");
         assert!(text.starts_with(start) && text.contains("DENIED"), "{text}");
-    }
-}
-
-#[test]
-fn another_url_prunes_nothing_if_only_releases_use_the_source() {
-    let source = SOURCE.replace("HelmRepository", "GitRepository");
-    let release = RELEASE.replace("HelmRepository", "GitRepository");
-    let user = FLUX.replace("app,", "remote,").replace("name: flux-system", "name: charts");
-    for (other, is_outage) in [(WEB, false), (user.as_str(), true)] {
-        let team = without_project(&[
-            ("cluster/app.yaml", FLUX),
-            ("app/source.yaml", &source),
-            ("app/release.yaml", &release),
-            ("app/other.yaml", other),
-        ]);
-        let text = review(&team, "sed -i s/charts.example/fork.example/ app/source.yaml");
-        assert_eq!(text.starts_with("OUTAGE"), is_outage, "{text}");
+        let text = review(&team, "sed -i 's/list/list, create/' two/role.yaml");
+        assert!(text.starts_with("ESCALATION in"), "{text}");
     }
 }
 

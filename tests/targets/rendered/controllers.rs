@@ -352,6 +352,13 @@ fn a_generated_config_map_is_one_update_without_pruning_too() {
     ]);
     let text = review(&team, "sed -i s/one/two/ app/kustomization.yaml");
     assert!(text.contains("~ ConfigMap shop/a-*") && !text.contains("data.kept"), "{text}");
+
+    let old_name =
+        team.ok(&with_programs("git checkout -q .; kustomize build app | grep -o 'a-[a-z0-9]*$'"));
+    team.write("cluster/user.yaml", &config_map("user").replace("one", old_name.trim()));
+    let text =
+        review(&team, "git add .; git commit -qm user; sed -i s/one/two/ app/kustomization.yaml");
+    assert!(text.contains("stays in the cluster"), "{text}");
 }
 
 #[test]

@@ -198,7 +198,7 @@ pub struct ComparedSecret {
     pub values_differ: bool,
     /// The keys whose values are random in both versions.
     pub varying_keys: BTreeSet<String>,
-    /// Whether a value is random only in the new version. A chart may look up the old one instead.
+    /// Whether the only difference is that fixed values become random. A chart may look up the old one instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub becomes_random: bool,
 }

@@ -91,13 +91,24 @@ pub(super) fn mark_waiting(old: &Layout<'_>, new: &mut Layout<'_>) -> Built<()> 
     Ok(())
 }
 
-/// The namespace and the name without its hash, if the file has a generated ConfigMap.
-fn generated_name(file: &Placed) -> Option<[String; 2]> {
-    if !file.path.contains("/configmap-") {
-        return None;
-    }
-    let id = ResourceRef::from_object(&read(file).ok()?)?.id();
-    Some([id.namespace.clone(), generated_stem(&id)?.to_owned()])
+/// The paths of the generated ConfigMaps that have a next generation, and that nothing names any more.
+fn unused_generations(old: &Layout<'_>, new: &Layout<'_>) -> BTreeSet<String> {
+    let only_in = |side: &Layout<'_>, other: &Layout<'_>| {
+        let lone = side
+            .iter()
+            .filter(|(path, _)| path.contains("/configmap-") && !other.contains_key(*path));
+        Vec::from_iter(lone.filter_map(|(path, (file, _))| {
+            let id = ResourceRef::from_object(&read(file).ok()?)?.id();
+            let family = [id.namespace.clone(), generated_stem(&id)?.to_owned()];
+            Some((family, path.clone(), id))
+        }))
+    };
+    let families = BTreeSet::from_iter(only_in(new, old).into_iter().map(|(family, ..)| family));
+    let mut generations = only_in(old, new);
+    generations.retain(|(family, _, id)| {
+        families.contains(family) && !new.values().any(|(file, _)| file.text.contains(&id.name))
+    });
+    generations.into_iter().map(|(_, path, _)| path).collect()
 }
 
 fn is_kept_definition(file: &Placed, owner: &Node) -> bool {
@@ -134,19 +145,15 @@ impl<'t, 'd> Marker<'t, 'd> {
     }
 
     pub(super) fn mark(&self, old: &mut Layout<'d>, new: &mut Layout<'d>) -> Built<()> {
-        let added =
-            new.iter().filter(|(path, _)| self.pairs_generations && !old.contains_key(*path));
-        let generated =
-            BTreeSet::from_iter(added.filter_map(|(_, (file, _))| generated_name(file)));
+        let superseded =
+            if self.pairs_generations { unused_generations(old, new) } else { BTreeSet::new() };
         for (path, (file, owners)) in old.iter_mut().filter(|(_, (file, _))| !file.is_record()) {
             match new.get_mut(path) {
                 Some((new_file, new_owners)) => {
                     self.mark_kept(file, owners, new_file, new_owners)?
                 }
                 // Whether or not it is pruned, it is one update with its next generation.
-                None if !generated.is_empty()
-                    && generated_name(file).is_some_and(|name| generated.contains(&name))
-                    && self.is_left_behind(file, owners)? => {}
+                None if superseded.contains(path) && self.is_left_behind(file, owners)? => {}
                 None => self.mark_removed(file, owners)?,
             }
         }

@@ -247,7 +247,10 @@ impl<'d> Describer<'d> {
             vec![new_object::body(change)]
         } else if change.after.is_null() {
             let mut fields = new_object::of_deleted(change);
-            if self.page.assessments.get(item.index).is_some_and(|rules| rules.unexamined) {
+            // Not in a comment or a log: it may have a secret that no rule finds.
+            if self.masker.is_none()
+                && self.page.assessments.get(item.index).is_some_and(|rules| rules.unexamined)
+            {
                 fields.extend(new_object::deleted_spec(change));
             }
             fields

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::json::list;
+use countersign_plan::built::marks;
+use countersign_plan::built::records::LEFT_ACCESS;
 use countersign_plan::diff::Side;
 use serde_json::Value;
 
@@ -74,14 +75,14 @@ pub(super) fn doubt_creations(plans: &mut [PlanChanges<'_>], context: ChangeCont
             .objects
             .iter()
             .filter(|object| matches!(object.description.verb, Verb::Delete | Verb::Leave));
-        leaving.extend(gone.map(|object| (environment, name_of(&object.id))));
+        leaving.extend(gone.map(|object| (environment, content(&object.change.before))));
     }
     for plan in plans.iter_mut().filter(|_| !leaving.is_empty()) {
         let environment = &plan.page.plan.proposal.environment;
         for object in
             plan.objects.iter_mut().filter(|object| object.description.verb == Verb::Create)
         {
-            if leaving.contains(&(environment, name_of(&object.id))) {
+            if leaving.contains(&(environment, content(&object.change.after))) {
                 let doubt = "it only moves, if the target that it leaves is the same cluster";
                 object.description.effects.push(vec![Span::text(doubt)]);
                 object.is_conditional = true;
@@ -90,9 +91,11 @@ pub(super) fn doubt_creations(plans: &mut [PlanChanges<'_>], context: ChangeCont
     }
 }
 
-/// The record of an object that is left behind has no group.
-fn name_of(id: &ResourceId) -> [String; 3] {
-    [&id.kind, &id.namespace, &id.name].map(String::clone)
+/// An object as text, without the marks of its build. The record of a role that is left behind has that role.
+fn content(side: &Value) -> String {
+    let mut object = side.get(LEFT_ACCESS).unwrap_or(side).clone();
+    marks::remove_annotations(&mut object, &marks::ALL);
+    object.to_string()
 }
 
 /// Whether an object is a route or an Ingress, and all its hosts are among the words.

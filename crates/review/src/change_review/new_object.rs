@@ -4,7 +4,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_core::document::source_edit::{SourceEdit, SourceLine};
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::Change;
-use countersign_manifest::document::json::{is_blank, list, text};
+use countersign_manifest::document::json::{is_blank, list, text, walk};
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use countersign_risk::objects::class::dangerous_parts;
@@ -240,8 +240,8 @@ pub(super) fn deleted_spec(change: &Change) -> Option<FieldView> {
     const MAX_LINES: usize = 40;
     let spec = change.before.get("spec").filter(|_| !built::is_application(&change.id))?;
     let text = field_change::to_text(spec);
-    let is_short = text.lines().count() <= MAX_LINES;
-    is_short.then(|| FieldView {
+    let holds_secret = walk(spec).any(|part| part.get("kind").is_some_and(|kind| kind == "Secret"));
+    (text.lines().count() <= MAX_LINES && !holds_secret).then(|| FieldView {
         before: Some(text),
         is_text: true,
         ..removed("spec", &Value::Null)

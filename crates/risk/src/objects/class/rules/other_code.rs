@@ -117,14 +117,30 @@ fn command_line(container: &Value) -> Vec<String> {
     command.iter().chain(arguments).map(|word| without_version(&to_text(word)).to_owned()).collect()
 }
 
-/// Whether an argument sets an option to a count, a duration or a switch, as `--workers=4` does.
+/// Whether an argument only tunes a program, as `--workers=4` does. Other numbers may choose a process or a user.
 fn is_plain_setting(argument: &str) -> bool {
+    const LAST_WORDS: [&str; 12] = [
+        "burst",
+        "concurrency",
+        "debug",
+        "interval",
+        "level",
+        "period",
+        "qps",
+        "retries",
+        "threads",
+        "timeout",
+        "v",
+        "workers",
+    ];
     let Some((name, value)) = argument.strip_prefix("--").and_then(|option| option.split_once('='))
     else {
         return false;
     };
+    let separators = ['-', '_', '.'];
     let number = value.trim_end_matches(['h', 'm', 's']);
-    name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+    name.chars().all(|letter| letter.is_ascii_alphanumeric() || separators.contains(&letter))
+        && name.rsplit(separators).next().is_some_and(|word| LAST_WORDS.contains(&word))
         && (number.parse::<u64>().is_ok() || value.parse::<bool>().is_ok())
 }
 
@@ -157,7 +173,9 @@ mod tests {
             ("--log.timeout=30s", true),
             ("--debug=true", true),
             ("--plugin=/tmp/a", false),
-            ("--a;b=1", false),
+            ("--a;b-workers=1", false),
+            ("--target=1", false),
+            ("--anonymous-auth=true", false),
             ("--exec=sh", false),
             ("4", false),
         ] {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::json::scalars;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::unaffected_neighbors::{self, keeps_scope};
 use crate::objects::class::aliases::{DISRUPTIVE, POSSIBLE};
@@ -389,19 +389,22 @@ fn only_widens_selector(before: &Value, after: &Value) -> bool {
     selectors.is_some_and(|(new, old)| selector_covers(new, old)) && keeps_scope(before, after)
 }
 
-/// Whether each alert of a PrometheusRule keeps its name, or all but its name and annotations.
+/// Whether the alerts of a PrometheusRule keep their places, and those with a new name all but their annotations.
 fn only_renames_alerts(before: &Value, after: &Value) -> bool {
     let [old, new] = [before, after].map(|side| {
-        let rules = list(side, "/spec/groups").iter().flat_map(|group| list(group, "/rules"));
-        Vec::from_iter(rules.filter(|rule| rule.get("alert").is_some()))
+        let groups = list(side, "/spec/groups").iter();
+        Vec::from_iter(
+            groups.flat_map(|group| list(group, "/rules").iter().map(move |rule| (group, rule))),
+        )
     });
-    let condition =
-        |rule: &Value| json!([rule.get("expr"), rule.get("for"), rule.get("labels")]).to_string();
-    let names = BTreeSet::from_iter(new.iter().map(|rule| text(rule, "/alert")));
-    let conditions = BTreeSet::from_iter(new.iter().copied().map(condition));
     !old.is_empty()
-        && old.iter().all(|rule| {
-            names.contains(text(rule, "/alert")) || conditions.contains(&condition(rule))
+        && old.len() == new.len()
+        && old.iter().zip(&new).all(|((old_group, old), (new_group, new))| {
+            old.get("alert") == new.get("alert")
+                || (old_group.get("labels") == new_group.get("labels")
+                    && ["expr", "for", "labels", "record"]
+                        .iter()
+                        .all(|field| old.get(field) == new.get(field)))
         })
 }
 

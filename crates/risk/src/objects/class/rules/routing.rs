@@ -108,7 +108,6 @@ fn check_update(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let is_new = |(entrance, all): &(&Entrance, &BTreeMap<Destination, bool>)| {
         !before.0.contains_key(entrance)
-            && !is_deleted_gateway(context, &entrance.parent)
             && !before.serves(entrance, all)
             && !earlier.is_some_and(|others| others.serves(entrance, all))
     };
@@ -120,6 +119,13 @@ fn check_update(context: &RuleContext<'_>, out: &mut Findings) {
     if let Some((entrance, destinations)) = added.first() {
         let says = match before.route(entrance).zip(destinations.keys().next()) {
             Some((old, new)) => describe_move(entrance, old, new),
+            None if is_deleted_gateway(context, &entrance.parent) => {
+                let parent = quote::name(&entrance.parent);
+                format!(
+                    "is reached at {} only if something else deploys {parent}",
+                    entrance.describe()
+                )
+            }
             None if has_new_parent(&before, entrance) => {
                 let parent = quote::name(&entrance.parent);
                 format!("is now reached through {parent}, at {}", entrance.describe())
@@ -237,7 +243,6 @@ fn filters(route: &Value) -> Vec<&Value> {
     list(route, "/spec/rules").iter().flat_map(|rule| list(rule, "/filters")).collect()
 }
 
-/// No request arrives through a parent that the plan deletes.
 fn is_deleted_gateway(context: &RuleContext<'_>, parent: &str) -> bool {
     let Some((namespace, name)) = parent.split_once('/') else { return false };
     let gateway = context.change_for(&id("gateway.networking.k8s.io", "Gateway", namespace, name));

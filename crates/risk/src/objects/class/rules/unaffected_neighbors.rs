@@ -3,30 +3,13 @@
 use serde_json::Value;
 
 use crate::objects::class::rule_context::RuleContext;
-use crate::objects::facts::edge_types;
 use crate::objects::label_selector;
 use crate::objects::object_fields::{VERSION_LABELS, labels, members};
 
 /// What is said in place of the finding of a rule, if that does not hold.
 pub(super) fn exception(rule: &str, context: &RuleContext<'_>) -> Option<&'static str> {
-    match rule {
-        "prometheus.targets-changed" if follows_its_services(context) => {
-            Some("selects all that it did")
-        }
-        "flux.source-switched" if holds_only_charts(context) => {
-            Some("its releases take their chart from another place")
-        }
-        _ => None,
-    }
-}
-
-/// Whether only HelmReleases use a source, which is then like a repository of charts.
-fn holds_only_charts(context: &RuleContext<'_>) -> bool {
-    let mut users = context.incoming(edge_types::USES).peekable();
-    // Flux is bootstrapped with that one, and its Kustomization need not be in Git.
-    context.case.id.name != "flux-system"
-        && users.peek().is_some()
-        && users.all(|edge| edge.from.kind == "HelmRelease")
+    (rule == "prometheus.targets-changed" && follows_its_services(context))
+        .then_some("selects all that it did")
 }
 
 /// Whether a monitor keeps all that decides its targets, beside its selector.
