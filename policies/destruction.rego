@@ -196,12 +196,16 @@ of_stack(edge) if startswith(edge.from, "cloudformation/")
 # A webhook does not protect its server, and must not outlive it.
 is_webhook_server(edge) if edge.by == "callback"
 
+# Nor does monitoring protect what it reads or reports to.
+only_watches(edge) if startswith(edge.from, "monitoring.coreos.com/")
+
 # A stack that goes cannot leave anything for a plan of its own.
 guarded contains [guard, id] if {
 	not lib.stack_goes
 	some edge in input.effect.facts.edges
 	edge.from in guards
 	not is_webhook_server(edge)
+	not only_watches(edge)
 	removed[edge.to]
 	guard := edge.from
 	id := edge.to

@@ -218,6 +218,13 @@ test_a_webhook_removed_with_its_server_passes if {
 	count(destruction.deny) == 0 with input as plan
 }
 
+test_monitoring_protects_nothing_that_it_names if {
+	plan := guarded({"from": budget.id, "to": "apps/Deployment/shop/web"}, ["delete"])
+	count(destruction.deny) == 1 with input as plan
+	watcher := json.unmarshal(replace(json.marshal(plan), budget.id, "monitoring.coreos.com/Prometheus/shop/main"))
+	count(destruction.deny) == 0 with input as watcher
+}
+
 test_a_protection_removed_alone_passes if {
 	plan := guarded({"from": "apps/Deployment/shop/web", "to": budget.id}, ["update"])
 	count(destruction.deny) == 0 with input as plan

@@ -100,9 +100,7 @@ impl<'a> ShortestPaths<'a> {
 fn only_varies(change: &Change) -> bool {
     let differences = diff::structural(&change.before, &change.after);
     !differences.is_empty()
-        && differences
-            .iter()
-            .all(|difference| difference.after.iter().any(|value| is_varying(value)))
+        && differences.iter().all(|difference| difference.after.iter().any(is_varying))
 }
 
 fn line(chain: &[BTreeSet<&ResourceId>], effect: &Effect) -> Line {

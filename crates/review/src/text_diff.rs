@@ -10,6 +10,9 @@ use super::excerpt::{self, Excerpt};
 use super::sanitize::{TextKind, sanitize};
 use super::span::{Line, Span};
 
+/// Follows a last line that has no line ending.
+pub(crate) const NO_LINE_END: &str = "\\ No newline at end of file";
+
 /// The diff of a file, an object or a text in a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileDiff {
@@ -96,7 +99,7 @@ pub(super) fn diff_text(
             lines.push(DiffLine::Text(line.side, line.number, text));
             lines.extend(whole.map(|whole| DiffLine::Meta(format!("\\ {whole}"))));
             if line.missing_newline && line.side != Side::Both {
-                lines.push(DiffLine::Meta("\\ No newline at end of file".to_owned()));
+                lines.push(DiffLine::Meta(NO_LINE_END.to_owned()));
             }
         }
         if has_only_other_ends {

@@ -117,7 +117,9 @@ impl Discovered {
             ));
         }
         let unlisted = diff.not_understood().into_iter().filter_map(|path| {
-            unlisted_manifest(&path, &self.files).or_else(|| turned_off(&path, &self.files))
+            unlisted_manifest(&path, &self.files)
+                .or_else(|| turned_off(&path, &self.files))
+                .or_else(|| unlisted_directory(&path, &self.files))
         });
         diff.build_notes.extend(unlisted);
         diff.failures.extend(self.failure);
@@ -147,11 +149,25 @@ fn unlisted_manifest(path: &str, files: &RepositoryFiles) -> Option<String> {
     let above =
         ancestors_and_root(directory).skip(1).filter_map(|above| kustomization_in(above, files));
     let kustomizations = Vec::from_iter(above.chain([beside])).join("\n");
-    let code = kustomizations.lines().filter_map(|line| line.split('#').next());
+    (files.text(path)?.contains("apiVersion") && !has_word(&kustomizations, name))
+        .then(|| format!("{path}, which the kustomization beside it does not list"))
+}
+
+/// The same for the kustomization of a directory, and the one above it.
+fn unlisted_directory(path: &str, files: &RepositoryFiles) -> Option<String> {
+    let (directory, file) = split(path);
+    let (parent, name) = split(directory);
+    let above = kustomization_in(parent, files).filter(|_| object::is_kustomization_name(file))?;
+    (!name.is_empty() && files.contains(path) && !has_word(&above, name))
+        .then(|| format!("{directory}/, which the kustomization above it does not list"))
+}
+
+/// Whether a kustomization has the name of a file or directory outside its comments.
+fn has_word(kustomization: &str, name: &str) -> bool {
+    let code = kustomization.lines().filter_map(|line| line.split('#').next());
     let mut words =
         code.flat_map(|line| line.split(|c: char| !c.is_alphanumeric() && !"._-".contains(c)));
-    (files.text(path)?.contains("apiVersion") && !words.any(|word| word == name))
-        .then(|| format!("{path}, which the kustomization beside it does not list"))
+    words.any(|word| word == name)
 }
 
 fn kustomization_in(directory: &str, files: &RepositoryFiles) -> Option<String> {

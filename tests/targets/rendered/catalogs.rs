@@ -77,3 +77,29 @@ fn an_artifact_that_git_does_not_define_is_a_directory_above_the_cluster() {
     assert!(text.starts_with("OUTAGE") && !text.contains("ot rendered"), "{text}");
     assert!(!text.contains("Assumed"), "{text}");
 }
+
+#[test]
+fn a_stage_that_its_namesakes_build_on_is_no_target() {
+    let team = without_project(&[
+        ("shared/base/web.yaml", WEB),
+        ("shared/base/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("shared/staging/kustomization.yaml", "resources: [../base]\n"),
+        ("aws/staging/kustomization.yaml", "resources: [../../shared/staging]\nnamePrefix: aws-\n"),
+    ]);
+    let text = review(&team, "sed -i s/web:1/web:2/ shared/base/web.yaml");
+    assert!(text.contains("Plan: 1 to change"), "{text}");
+}
+
+#[test]
+fn a_directory_that_its_parent_does_not_list_is_named() {
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("app/web.yaml", WEB),
+        ("base/db/kustomization.yaml", "resources: [db.yaml]\n"),
+        ("base/db/db.yaml", &WEB.replace("web", "db")),
+    ]);
+    team.write("app/db/kustomization.yaml", "resources: [../../base/db]\n");
+    let text = review(&team, "true");
+    assert!(text.contains("app/db/, which the kustomization above it does not list"), "{text}");
+}

@@ -372,3 +372,13 @@ fn an_unexamined_deletion_shows_its_spec() {
     let text = review(&team, "rm app/bot.yaml");
     assert!(text.starts_with("UNEXAMINED") && text.contains("-destroy: false"), "{text}");
 }
+
+#[test]
+fn the_headline_counts_all_workloads_that_stop() {
+    let db = WEB.replace("web", "db").replace("replicas: 2", "replicas: 3");
+    let team =
+        without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", WEB), ("app/db.yaml", &db)]);
+    let text = review(&team, "sed -i 's/replicas: ./replicas: 0/' app/*");
+    assert!(text.lines().next().unwrap().contains(" and 1 more"), "{text}");
+    assert!(!text.lines().next().unwrap().contains("from 3"), "{text}");
+}

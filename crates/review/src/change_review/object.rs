@@ -247,7 +247,11 @@ impl Description {
             && self.risk.is_dangerous()
             && self.risk == other.risk
             && self.fields().next().is_some()
-            && self.fields().eq(other.fields())
+            && self.new_values().eq(other.new_values())
+    }
+
+    fn new_values(&self) -> impl Iterator<Item = (&String, &Option<String>)> {
+        self.fields().map(|field| (&field.label, &field.after))
     }
 
     /// Whether there is nothing to say about it.

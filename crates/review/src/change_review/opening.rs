@@ -195,7 +195,13 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
             [renaming, with_verb(" deletes ")].concat()
         }
         (_, Some(_), _) => with_verb("replaces "),
-        (_, None, Verb::Update) => update(object, &name).unwrap_or_else(|| with_verb("changes ")),
+        (_, None, Verb::Update) => {
+            // The old values of the others may differ.
+            let mut others = told.iter().filter_map(|position| entries.get(*position));
+            let is_uniform = others
+                .all(|other| other.first.description.fields().eq(object.description.fields()));
+            update(object, &name).filter(|_| is_uniform).unwrap_or_else(|| with_verb("changes "))
+        }
         (_, None, Verb::Delete) if object.is_dropped_hook => {
             with_verb(if object.id.kind == "Job" { "stops running " } else { "stops applying " })
         }

@@ -12,7 +12,7 @@ use super::assignments::{Assignment, assignments, only_replacement, replaced_val
 use super::bulk;
 use super::comments::{comment_in, without_comment};
 use super::rows::Entry;
-use crate::text_diff::{DiffLine, texts_on};
+use crate::text_diff::{DiffLine, NO_LINE_END, texts_on};
 
 /// The changed lines of one file for which the rows have a field.
 #[derive(Default)]
@@ -242,11 +242,16 @@ impl RowValues {
         let assignments = assignments(lines, ':');
         let mut has_all = !assignments.is_empty();
         let all: HashSet<Assignment> = assignments.iter().cloned().collect();
+        let gains_line_end =
+            lines.iter().any(|line| matches!(line, DiffLine::Meta(note) if note == NO_LINE_END));
         for assignment in assignments {
-            // The diff of a file may remove and add a line that the diff of its text keeps.
+            // The diff of a file may remove and add its last line, or one that the diff of its text keeps.
             let is_realigned = all
                 .contains(&Assignment { is_new: !assignment.is_new, ..assignment.clone() })
-                && self.kept_lines.contains(&[assignment.name.clone(), assignment.value.clone()]);
+                && (gains_line_end
+                    || self
+                        .kept_lines
+                        .contains(&[assignment.name.clone(), assignment.value.clone()]));
             // A build prints the number `1.0` as `1`.
             let whole = assignment
                 .value

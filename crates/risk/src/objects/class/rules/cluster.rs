@@ -148,13 +148,21 @@ fn limits_more_pods(context: &RuleContext<'_>) -> bool {
         && old.zip(new).is_some_and(|(old, new)| new.is_object() && selector_covers(new, old))
 }
 
+/// Such a budget expects no pods, and so allows no eviction. Source: `getExpectedPodCount` in Kubernetes.
+fn has_no_limit(budget: &Value) -> bool {
+    let limits = ["minAvailable", "maxUnavailable"];
+    budget
+        .get("spec")
+        .is_some_and(|spec| limits.iter().all(|name| spec.get(name).is_none_or(Value::is_null)))
+}
+
 fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
     let mut bounds = LimitChanges::default();
     for (name, upper) in [("minAvailable", false), ("maxUnavailable", true)] {
         let sides = [context.before(), context.after()].map(|side| side.get("spec")?.get(name));
         bounds.compare(name, sides, upper);
     }
-    if let Some(change) = bounds.looser {
+    if let Some(change) = bounds.looser.filter(|_| !has_no_limit(context.after())) {
         out.loosens(
             "budget.looser",
             format!("may let more of its pods be evicted at once ({change})"),
@@ -166,6 +174,7 @@ fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
         let value = |name| budget.get("spec").and_then(|spec| quote::scalar(spec.get(name)?));
         matches!(value("maxUnavailable").as_deref(), Some("0" | "0%"))
             || value("minAvailable").as_deref() == Some("100%")
+            || has_no_limit(budget)
     };
     let is_told = context.incoming(edge_types::EVICTION_BLOCKED).next().is_some();
     if allows_none(context.after()) && !allows_none(context.before()) && !is_told {
