@@ -54,6 +54,12 @@ impl HiddenSecret {
         }
     }
 
+    fn unchanged_keys(&self, new: &Self) -> BTreeSet<String> {
+        let values = self.fixed_values.iter();
+        let unchanged = values.filter(|(key, value)| new.fixed_values.get(*key) == Some(value));
+        unchanged.map(|(key, _)| key.clone()).collect()
+    }
+
     /// Whether a fixed value is random in `new`, and no other value changes.
     fn only_becomes_random(&self, new: &Self) -> bool {
         let mut kept = self.fixed_values.clone();
@@ -97,11 +103,13 @@ pub(crate) fn compare(before: &Manifests, after: &Manifests) -> Vec<ComparedSecr
             before.files.get(path).filter(|old| *old != new_text && old.contains(DIGEST));
         let Some(old) = old_text.and_then(secret_in) else { continue };
         let Some(new) = secret_in(new_text) else { continue };
+        let values_differ = old.of_values != new.of_values || old.varying_keys != new.varying_keys;
         compared.push(ComparedSecret {
             before: old.digest.clone(),
             after: new.digest.clone(),
-            values_differ: old.of_values != new.of_values || old.varying_keys != new.varying_keys,
+            values_differ,
             varying_keys: &old.varying_keys & &new.varying_keys,
+            unchanged_keys: if values_differ { old.unchanged_keys(new) } else { BTreeSet::new() },
             becomes_random: old.only_becomes_random(new),
         });
     }

@@ -338,6 +338,7 @@ spec: {group: bots.example, scope: Namespaced, names: {kind: Bot, plural: bots, 
         ]);
         let text = review(&team, "sed -i s/one/two/ chart/crds/bots.yaml");
         assert_eq!(text.contains("Flux does not update it"), !is_updated, "{text}");
+        assert_eq!(text.contains("Plan: 1 to skip."), !is_updated, "{text}");
     }
 }
 

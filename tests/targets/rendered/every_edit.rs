@@ -1,6 +1,6 @@
 //! A review shows the edits that no row has.
 
-use super::diff::without_project;
+use super::diff::{FLUX, with_programs, without_project};
 use super::nothing_invented::{CHART, SIZE, WEB, application, review};
 use crate::team::requests::team::config_map;
 
@@ -399,4 +399,44 @@ fn a_file_that_is_not_deployed_on_one_side_still_only_moves() {
         text.contains("Moved: docs/run.conf -> hosts/run.conf") && !text.contains("port 1"),
         "{text}"
     );
+}
+
+#[test]
+fn a_file_that_leaves_its_application_shows_its_edit_but_no_old_line_in_a_comment() {
+    let map = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: b, namespace: shop}\ndata:\n  a: former\n";
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("app/b.yaml", map),
+    ]);
+    team.write("samples/b.yaml", &map.replace("former", "later"));
+    let text = review(&team, "rm app/b.yaml; git add .");
+    assert!(text.contains("Moved: app/b.yaml") && text.contains("-  a: former"), "{text}");
+    let text = team.ok(&with_programs("cs -q diff -o markdown"));
+    assert!(text.contains("+  a: later") && !text.contains("former"), "{text}");
+}
+
+#[test]
+fn an_edit_that_a_row_spells_in_another_way_is_not_shown_twice() {
+    let bot = "apiVersion: bots.example/v1\nkind: Bot\nmetadata: {name: a, namespace: shop}\nspec:\n  ratio: 0.5\n";
+    let map =
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a, namespace: shop}\ndata:\n  a: b";
+    let team =
+        without_project(&[("cluster/app.yaml", FLUX), ("app/bot.yaml", bot), ("app/a.yaml", map)]);
+    let text = review(&team, "sed -i s/0.5/1.0/ app/bot.yaml; printf '\\n  c: d\\n' >>app/a.yaml");
+    assert!(text.contains("0.5 -> 1") && text.contains("data.c"), "{text}");
+    assert!(!text.contains("@@"), "{text}");
+}
+
+#[test]
+fn a_second_definition_is_a_conflict_and_no_failure_to_render() {
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("cluster/other.yaml", &FLUX.replace("app,", "other,")),
+        ("app/a.yaml", &config_map("a")),
+        ("other/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed s/one/two/ app/a.yaml >other/a.yaml; git add .");
+    assert!(text.contains("An object is defined twice") && text.contains("Conflict: "), "{text}");
+    assert!(text.contains("two") && !text.contains("ot rendered"), "{text}");
 }

@@ -263,6 +263,7 @@ fn a_plan_that_lies_about_the_values_of_a_secret_is_refused() {
         after: "b".repeat(64),
         values_differ: false,
         varying_keys: BTreeSet::new(),
+        unchanged_keys: BTreeSet::new(),
         becomes_random: false,
     };
     let forged = open_plan(&shop).with_findings(Vec::new(), Vec::new(), vec![lie]).unwrap();

@@ -162,3 +162,37 @@ fn a_comment_hides_an_inline_value_that_becomes_a_secret() {
         }
     }
 }
+
+#[test]
+fn a_secret_inside_another_object_or_in_values_is_hidden_in_a_comment() {
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {greeting: CANARY-horse, type: git}}";
+    let holder = format!(
+        "apiVersion: bots.example/v1\nkind: Bot\nmetadata: {{name: a, namespace: shop}}\nspec: {{manifest: {secret}}}\n"
+    );
+    let values = format!("extraObjects: [{secret}]\n");
+    for (path, content) in [("app/bot.yaml", holder), ("other/values.yaml", values)] {
+        let team = without_project(&[("cluster/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
+        team.write(path, &content);
+        let text = team.ok(&with_programs("git add .; cs -q diff -o markdown"));
+        assert!(text.contains(path) && !text.contains("CANARY"), "{text}");
+        assert!(path.contains("values") || text.contains("type: git"), "{text}");
+    }
+}
+
+#[test]
+fn a_rendered_secret_names_only_the_keys_that_differ() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: login, namespace: shop}
+stringData:\n  first: CANARY-one\n  second: CANARY-two\n";
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/login.yaml", secret)]);
+    let text = review(&team, "echo '  third: CANARY-three' >>app/login.yaml");
+    assert!(text.contains("third") && !text.contains("first"), "{text}");
+    assert!(!text.contains("irreversible"), "{text}");
+    let text = review(&team, "sed -i s/two/other/ app/login.yaml");
+    assert!(text.contains(": second") && !text.contains("first"), "{text}");
+    assert!(text.contains("irreversible") && !text.contains("CANARY"), "{text}");
+    let text = review(
+        &team,
+        "sed -i s/other/two/ app/login.yaml; echo 'immutable: true' >>app/login.yaml",
+    );
+    assert!(text.contains("irreversible"), "{text}");
+}

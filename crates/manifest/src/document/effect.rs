@@ -198,6 +198,9 @@ pub struct ComparedSecret {
     pub values_differ: bool,
     /// The keys whose values are random in both versions.
     pub varying_keys: BTreeSet<String>,
+    /// The keys that have the same fixed value in both versions, if others differ.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unchanged_keys: BTreeSet<String>,
     /// Whether the only difference is that fixed values become random. A chart may look up the old one instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub becomes_random: bool,

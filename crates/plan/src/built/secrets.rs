@@ -59,6 +59,12 @@ pub fn comparison<'e>(
     })
 }
 
+/// Whether a Secret keeps all its values, and can lose the new ones again.
+pub fn only_gains_keys(compared: &ComparedSecret, change: &Change) -> bool {
+    keys(&change.before).into_iter().all(|key| compared.unchanged_keys.contains(key))
+        && change.after.get("immutable").is_none_or(|is_immutable| is_immutable == false)
+}
+
 /// Whether both versions have [`KEY_DIGESTS`].
 pub fn have_key_digests(change: &Change) -> bool {
     [&change.before, &change.after].iter().all(|side| !annotation(side, KEY_DIGESTS).is_empty())

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use countersign_manifest::mask::SECRET_DATA_FIELDS;
 use serde_json::{Map, Value};
 
 use super::assignments::secret_part;
 use super::names::{self, Sensitivity};
 use super::rules::{PasswordOption, RULES};
 use super::text::{self, Genre, range_of};
+use super::values;
 
 /// How many items before an argument are searched for the name of its program.
 const MAX_ARGUMENTS: usize = 32;
@@ -137,6 +139,18 @@ impl<'a> Field<'a> {
         }
     }
 
+    /// Whether this is a value of a Secret inside another object, as in the `extraObjects` of a chart.
+    fn is_in_inner_secret(&self) -> bool {
+        let Some(Self { step: Step::Member(object, key), parent: Some(place), .. }) = self.parent
+        else {
+            return false;
+        };
+        SECRET_DATA_FIELDS.contains(key)
+            && place.parent.is_some()
+            && object.contains_key("metadata")
+            && object.get("kind").is_some_and(|kind| kind == "Secret")
+    }
+
     /// The password in an argument of a program such as `mysql`.
     fn password_argument<'t>(&self, text: &'t str) -> Option<&'t str> {
         let Step::Item(items, index) = self.step else { return None };
@@ -189,7 +203,10 @@ impl<'a> Detector<'a> {
         if self.is_exempt(field) {
             return Vec::new();
         }
-        let named = secret_part(self.sensitivity(field), field.name, text);
+        // A Secret also holds words such as `git`, whose copies must stay visible.
+        let is_declared = field.is_in_inner_secret() && values::is_distinctive(text);
+        let sensitivity = if is_declared { Sensitivity::Certain } else { self.sensitivity(field) };
+        let named = secret_part(sensitivity, field.name, text);
         match named.or_else(|| field.password_argument(text)) {
             Some(secret) => vec![range_of(text, secret)],
             None => text::find(text, Genre::Data, self.not_secret),

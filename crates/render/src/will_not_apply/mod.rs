@@ -228,7 +228,8 @@ pub fn find(effect: &Effect, origin: &Origin, replace: Consent) -> Result<Findin
     }
     let mut secrets = origin.report.compared_secrets.clone();
     secrets.retain(|secret| {
-        !secret.values_differ || !secret.varying_keys.is_empty() || secret.becomes_random
+        let has_other_keys = !secret.varying_keys.is_empty() || !secret.unchanged_keys.is_empty();
+        !secret.values_differ || has_other_keys || secret.becomes_random
     });
     Ok(Findings { errors, warnings, secrets })
 }

@@ -83,8 +83,10 @@ impl<'d> Describer<'d> {
         description.risk.is_only_possible |= item.class >= Class::Outage
             && worst.clone().any(|reason| reason.certainty == Certainty::Possible)
             && worst.all(|reason| reason.certainty != Certainty::Certain);
-        // Git has the old ciphertext.
-        if item.class < Class::DataLoss && change.before.pointer("/sops/mac").is_some() {
+        // Git has the old ciphertext, and a new key can be removed again.
+        let can_be_undone = change.before.pointer("/sops/mac").is_some()
+            || compared.is_some_and(|secret| secrets::only_gains_keys(secret, original));
+        if item.class < Class::DataLoss && can_be_undone {
             description.risk.flags.remove(&Flag::Irreversible);
         }
         if item.class < Class::Outage
@@ -158,6 +160,7 @@ impl<'d> Describer<'d> {
         let mut object = ObjectChange {
             is_refused: item.is_refused,
             is_conditional: false,
+            is_skipped: false,
             is_dropped_hook,
             has_varying_values,
             id: short_id(&item.id),
@@ -340,7 +343,9 @@ impl<'d> Describer<'d> {
             let mut keys = secrets::kept_keys(before, after);
             let mut other_causes = changed_fields(&self.shown_change(change));
             if let Some(secret) = compared {
-                keys.retain(|key| !secret.varying_keys.contains(key));
+                keys.retain(|key| {
+                    !secret.varying_keys.contains(key) && !secret.unchanged_keys.contains(key)
+                });
                 other_causes.retain(|field| !field.path.as_str().starts_with("/metadata/"));
             }
             // A file that is hidden as a whole may be encrypted, and get another ciphertext for the same value.

@@ -6,7 +6,7 @@ use countersign_manifest::kustomization::{is_within, split};
 use countersign_plan::diff::{self, Side};
 
 use super::edits::Edit;
-use super::group_by;
+use super::{ChangeContext, group_by};
 use crate::field_change::ESSENTIAL_FIELDS;
 use crate::span::{Span, comma_list};
 use crate::text_diff::{DiffLine, FileDiff, texts_on};
@@ -22,10 +22,16 @@ const MAX_COMPARISONS: usize = 10_000;
 pub(super) fn arrange<'e>(
     edits: &'e [Edit],
     all: impl IntoIterator<Item = &'e Edit>,
-    detail: Detail,
+    context: ChangeContext<'_>,
 ) -> Vec<FileDiff> {
+    let detail = context.detail;
     let all = Vec::from_iter(all.into_iter().chain(edits));
-    let moves = find_moves(edits, all.iter().copied());
+    let mut moves = find_moves(edits, all.iter().copied());
+    // Not in a comment or a log: the old lines of a rendered file may have a secret that no rule finds.
+    if context.masker.is_some() {
+        let shown: HashSet<&String> = edits.iter().map(|edit| &edit.path).collect();
+        moves.retain(|[old, new]| shown.contains(&old.path) || has_same_content(old, new));
+    }
     let moved: HashSet<&String> = moves.iter().flatten().map(|edit| &edit.path).collect();
     let mut others = Vec::from_iter(edits.iter().filter(|edit| !moved.contains(&edit.path)));
 

@@ -13,9 +13,11 @@ use super::new_versions::replaced_value;
 use super::opening::plans_where;
 use super::places::{Places, PlanSet};
 use super::plan_changes::PlanChanges;
-use super::unread::{has_unknown_set, only_lacks_variables, repairs_build};
+use super::unread::{has_unknown_set, only_has_conflicts, only_lacks_variables, repairs_build};
 use crate::span::{Line, Span, comma_list};
 use crate::{Detail, labels};
+
+const CONFLICT: &str = "An object is defined twice";
 
 /// ` Edits staging/.`, if only the path of an edit that was not rendered tells of that environment.
 pub(super) fn unrendered_environments(
@@ -47,8 +49,9 @@ pub(super) fn gap_sentence(
     context: ChangeContext<'_>,
 ) -> Line {
     let unread = plans_where(plans, |plan| plan.first_unread.is_some());
+    let cause = if are_conflicts(plans, context) { CONFLICT } else { "A part was not rendered" };
     if !places.besides(&unread, told).is_empty() {
-        let start = vec![Span::text(" A part was not rendered")];
+        let start = vec![Span::text(format!(" {cause}"))];
         return [start, places.in_sentence(&unread), vec![Span::text(".")]].concat();
     }
     let lack_variables = plans_where(plans, |plan| only_lacks_variables(&plan.page.plan.effect));
@@ -59,9 +62,19 @@ pub(super) fn gap_sentence(
         let since = if is_old { ", as before" } else { "" };
         return vec![Span::text(format!(" A variable is not set{since}."))];
     }
-    let sentence =
-        context.gap_summary.or((!unread.is_empty()).then_some("A part was not rendered."));
-    Vec::from_iter(sentence.map(|sentence| Span::text(format!(" {sentence}"))))
+    match context.gap_summary {
+        Some(summary) => vec![Span::text(format!(" {summary}"))],
+        None if unread.is_empty() => Line::new(),
+        None => vec![Span::text(format!(" {cause}."))],
+    }
+}
+
+/// Whether there are gaps, and each is only an object with several definitions.
+fn are_conflicts(plans: &[PlanChanges<'_>], context: ChangeContext<'_>) -> bool {
+    let mut unread = plans.iter().filter(|plan| plan.first_unread.is_some()).peekable();
+    context.unplanned_edits.is_empty()
+        && unread.peek().is_some()
+        && unread.all(|plan| only_has_conflicts(&plan.page.plan.effect))
 }
 
 /// `Changes tag 1.4 -> 1.5 in prod. Not rendered: effect unknown.`, where only diffs follow.
@@ -94,6 +107,7 @@ pub(super) fn unrendered_edits(
     let count_all = count_files(edits, |_| true);
     let count_unrendered = count_files(edits, |edit| !edit.is_rendered());
     let end = match (count_unrendered < count_all, is_only_layout) {
+        _ if are_conflicts(plans, context) => format!(". {CONFLICT}: effect unknown."),
         (true, true) => format!(". {count_unrendered} not rendered."),
         (true, false) => format!(". {count_unrendered} not rendered: effect unknown."),
         (false, true) => ". Not rendered.".to_owned(),

@@ -36,6 +36,7 @@ impl<'e> IgnoredEdits<'e> {
         let ignored = Ignored::of(warnings);
         let reasons = assessment.map_or(&[][..], |assessment| &assessment.reasons);
 
+        object.is_skipped = matches!(ignored, Ignored::WholeEdit);
         drop_effects(object, &ignored, reasons);
         let notes = warnings
             .iter()

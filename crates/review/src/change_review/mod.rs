@@ -186,7 +186,7 @@ impl<'c> ChangeReview<'c> {
         layout_edits::shorten(&mut edits, context);
         let mut sources = distinct_sources(&plans);
         let (moved, not_deployed) = undeployed::split_off_moves(&edits, context);
-        sources.extend(file_diffs::arrange(&edits, all_edits().chain(&moved), context.detail));
+        sources.extend(file_diffs::arrange(&edits, all_edits().chain(&moved), context));
         sources.extend(undeployed::diffs(not_deployed, context));
         let mut unread = places.merge(plans.iter().map(|plan| plan.unread.clone()));
         unread.extend(unread::missing_downloads(&plans, context).map(Placed::everywhere));

@@ -185,6 +185,8 @@ pub(crate) struct ObjectChange {
     pub(crate) is_refused: bool,
     /// Whether it may not happen at all.
     pub(crate) is_conditional: bool,
+    /// Whether its controller leaves it as it is.
+    pub(super) is_skipped: bool,
     /// Whether it leaves the hooks of a release. Nothing deletes what its last run has left.
     pub(super) is_dropped_hook: bool,
     /// Whether it has values that are random, and so differ between any two builds.

@@ -14,7 +14,7 @@ use crate::span::{Line, Span};
 use crate::verb::Verb;
 
 /// What is counted, in this order.
-const COUNTED: [&str; 6] = ["import", "add", "change", "move", "destroy", "forget"];
+const COUNTED: [&str; 7] = ["import", "add", "change", "move", "destroy", "forget", "skip"];
 
 /// The cost or capacity of all plans together. What no build shows has a sum of its own.
 pub(super) fn cost(
@@ -151,6 +151,7 @@ fn counts_as(object: &ObjectChange) -> &'static [&'static str] {
         (_, Mark::Replace) if object.is_dropped_hook => &["add"],
         (_, Mark::Delete) if object.is_dropped_hook => &["forget"],
         (_, Mark::Create) => &["add"],
+        (_, Mark::Update) if object.is_skipped => &["skip"],
         (_, Mark::Update) => &["change"],
         (_, Mark::Delete) => &["destroy"],
         (_, Mark::Replace) => &["add", "destroy"],

@@ -36,9 +36,9 @@ pub(super) fn split_off_moves(
 pub(super) fn diffs(edits: Vec<Edit>, context: ChangeContext<'_>) -> Vec<FileDiff> {
     let (workflows, mut others): (Vec<Edit>, Vec<Edit>) =
         edits.into_iter().partition(|edit| is_workflow(&edit.path));
-    let mut diffs = file_diffs::arrange(&workflows, [], context.detail);
+    let mut diffs = file_diffs::arrange(&workflows, [], context);
     others.retain(|edit| edit.diff.lines.iter().any(|line| matches!(line, DiffLine::Text(..))));
-    let others = file_diffs::arrange(&others, [], context.detail);
+    let others = file_diffs::arrange(&others, [], context);
     let count = diffs.len() + others.len();
     diffs.extend(shortest(others, context.detail));
     for diff in &mut diffs {

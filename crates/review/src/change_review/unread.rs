@@ -71,7 +71,7 @@ pub(super) fn lines(
             let record = effect.changes.get(item.index)?;
             let start = if is_only_unset_variables(record) {
                 "May not apply: "
-            } else if BuildGap::of(&record.before, &record.after).has_only(GapCause::Conflict) {
+            } else if is_only_conflict(record) {
                 "Conflict: "
             } else {
                 "Not rendered: "
@@ -170,6 +170,15 @@ pub(super) fn mended_gaps(effect: &Effect) -> impl Iterator<Item = BuildGap<'_>>
 /// Whether all gaps are variables of Flux without a value. The objects are rendered with empty ones.
 pub(super) fn only_lacks_variables(effect: &Effect) -> bool {
     effect.gap_records().next().is_some() && effect.gap_records().all(is_only_unset_variables)
+}
+
+/// Whether everything was rendered, but some objects have several definitions.
+pub(super) fn only_has_conflicts(effect: &Effect) -> bool {
+    effect.gap_records().next().is_some() && effect.gap_records().all(is_only_conflict)
+}
+
+fn is_only_conflict(record: &Change) -> bool {
+    BuildGap::of(&record.before, &record.after).has_only(GapCause::Conflict)
 }
 
 /// Whether an ApplicationSet was not rendered. It is bound to all that its Applications might read.
@@ -370,7 +379,7 @@ fn reason_of(effect: &Effect, item: &ChangeItem, context: ChangeContext<'_>) -> 
         && context.detail == Detail::Folded
     {
         return Some(vec![Span::text(
-            ": objects have several definitions, and the rows show one of each (--full names them)",
+            ": objects have several definitions, and only one of each is compared (--full names them)",
         )]);
     }
     let qualifier = if change.after.is_null() {

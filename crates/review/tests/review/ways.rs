@@ -243,3 +243,11 @@ fn what_a_deferred_change_waits_for_is_said_in_words() {
         assert!(text.contains(told), "{text}");
     }
 }
+
+#[test]
+fn a_value_that_is_only_random_may_affect_its_dependents() {
+    let mut plan = serde_json::to_value(plan(&DEPLOYMENTS[..1], &SHOP)).unwrap();
+    plan["effect"]["changes"][0]["after"] = json!({"spec": {"replicas": "unknown--varies-0a"}});
+    let text = text(&serde_json::from_value(plan).unwrap());
+    assert!(text.contains("May also affect ") && !text.contains("Also affects"), "{text}");
+}
