@@ -224,13 +224,34 @@ impl Report<'_> {
         notes
     }
 
-    /// Whether the application of a note is rendered, with empty values for variables that are not set.
-    fn only_lacks_variables(&self, note: &str) -> bool {
-        let effects = self.diff.drafts.iter().map(|draft| &draft.plan.document().effect);
-        effects.flat_map(|effect| effect.gap_records()).any(|record| {
-            let application = BuildGap::of_side(&record.after).application;
-            is_only_unset_variables(record) && note.starts_with(&format!("{application}: "))
-        })
+    /// The environments in which the application of a note is rendered, with empty values for variables that
+    /// are not set.
+    fn only_lacking_variables(&self, note: &str) -> BTreeSet<&str> {
+        let plans = self.diff.drafts.iter().map(|draft| draft.plan.document());
+        let lacking = plans.filter(|plan| {
+            let mut records = plan.effect.gap_records().filter(|one| is_only_unset_variables(one));
+            records.any(|record| BuildGap::of_side(&record.after).has_note(note))
+        });
+        lacking.map(|plan| plan.proposal.environment.as_str()).collect()
+    }
+
+    /// Splits the notes into those of parts that are not rendered, and those of variables that are not set.
+    /// The latter name their environments, if the change has several.
+    fn notes_by_cause(&self) -> [BTreeSet<String>; 2] {
+        let proposals = self.diff.drafts.iter().map(|draft| &draft.plan.document().proposal);
+        let has_several = BTreeSet::from_iter(proposals.map(|one| &one.environment)).len() > 1;
+        let [mut unrendered, mut of_variables] = [BTreeSet::new(), BTreeSet::new()];
+        for note in self.notes_about_edit() {
+            let environments = Vec::from_iter(self.only_lacking_variables(&note)).join(" and ");
+            if environments.is_empty() {
+                unrendered.insert(note);
+            } else if has_several {
+                of_variables.insert(note.replacen(": ", &format!(" in {environments}: "), 1));
+            } else {
+                of_variables.insert(note);
+            }
+        }
+        [unrendered, of_variables]
     }
 
     /// The worst of the gaps that may hide an effect.
@@ -265,9 +286,9 @@ impl Report<'_> {
             gaps.push(Gap { lead: "NOT REVIEWED", details, advice: "" });
         }
         if !self.diff.is_broken() {
-            let notes = self.notes_about_edit().into_iter();
-            let (of_variables, others) = notes.partition(|note| self.only_lacks_variables(note));
-            for (lead, notes) in [("Not rendered", others), ("May not apply", of_variables)] {
+            for (lead, notes) in
+                ["Not rendered", "May not apply"].into_iter().zip(self.notes_by_cause())
+            {
                 let lines = merge_notes(&notes).into_iter();
                 gaps.extend(lines.map(|details| Gap { lead, details, advice: "" }));
             }

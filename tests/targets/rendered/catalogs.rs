@@ -79,15 +79,21 @@ fn an_artifact_that_git_does_not_define_is_a_directory_above_the_cluster() {
 }
 
 #[test]
-fn a_stage_that_its_namesakes_build_on_is_no_target() {
+fn an_environment_that_its_namesake_builds_on_is_still_deployed() {
     let team = without_project(&[
-        ("shared/base/web.yaml", WEB),
-        ("shared/base/kustomization.yaml", "resources: [web.yaml]\n"),
-        ("shared/staging/kustomization.yaml", "resources: [../base]\n"),
-        ("aws/staging/kustomization.yaml", "resources: [../../shared/staging]\nnamePrefix: aws-\n"),
+        ("base/web.yaml", WEB),
+        ("base/kustomization.yaml", "resources: [web.yaml]\n"),
+        (
+            "us/prod/kustomization.yaml",
+            "resources: [../../base]\nreplicas: [{name: web, count: 3}]\n",
+        ),
+        (
+            "eu/prod/kustomization.yaml",
+            "resources: [../../us/prod]\nreplicas: [{name: web, count: 2}]\n",
+        ),
     ]);
-    let text = review(&team, "sed -i s/web:1/web:2/ shared/base/web.yaml");
-    assert!(text.contains("Plan: 1 to change"), "{text}");
+    let text = review(&team, "sed -i s/3/0/ us/prod/kustomization.yaml");
+    assert!(text.starts_with("OUTAGE in prod"), "{text}");
 }
 
 #[test]

@@ -363,6 +363,21 @@ fn a_generated_config_map_is_one_update_without_pruning_too() {
 }
 
 #[test]
+fn many_generated_config_maps_are_updates_too() {
+    let maps: String = (0..120)
+        .map(|number| {
+            format!("- {{name: map{number}, namespace: shop, literals: [size=one{number}]}}\n")
+        })
+        .collect();
+    let team = without_project(&[
+        ("cluster/app.yaml", &FLUX.replace("prune: true", "prune: false")),
+        ("app/kustomization.yaml", &format!("configMapGenerator:\n{maps}")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/kustomization.yaml");
+    assert!(text.contains("Plan: 120 to change."), "{text}");
+}
+
+#[test]
 fn an_unexamined_deletion_shows_its_spec() {
     let bot = "apiVersion: bots.example/v1\nkind: Bot\nmetadata: {name: a, namespace: shop}\nspec: {destroy: false}\n";
     let team = without_project(&[
@@ -380,6 +395,5 @@ fn the_headline_counts_all_workloads_that_stop() {
     let team =
         without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", WEB), ("app/db.yaml", &db)]);
     let text = review(&team, "sed -i 's/replicas: ./replicas: 0/' app/*");
-    assert!(text.lines().next().unwrap().contains(" and 1 more"), "{text}");
-    assert!(!text.lines().next().unwrap().contains("from 3"), "{text}");
+    assert!(text.starts_with("OUTAGE: scales Deployment shop/db and 1 more to 0."), "{text}");
 }

@@ -440,3 +440,23 @@ fn a_second_definition_is_a_conflict_and_no_failure_to_render() {
     assert!(text.contains("An object is defined twice") && text.contains("Conflict: "), "{text}");
     assert!(text.contains("two") && !text.contains("ot rendered"), "{text}");
 }
+
+#[test]
+fn two_unread_values_that_are_swapped_beside_another_edit_are_shown() {
+    let overlay = |tags: [u8; 3]| {
+        let images = ["example.org/web", "one", "two"].into_iter().zip(tags);
+        let images: String =
+            images.map(|(name, tag)| format!("- name: {name}\n  newTag: v{tag}\n")).collect();
+        format!("resources: [web.yaml]\nimages:\n{images}")
+    };
+    for end in ["\n", ""] {
+        let file = |tags| format!("{}{end}", overlay(tags).trim_end());
+        let team = without_project(&[
+            ("app/kustomization.yaml", &file([1, 5, 6])),
+            ("app/web.yaml", super::WEB),
+        ]);
+        team.write("app/kustomization.yaml", &file([2, 6, 5]));
+        let text = review(&team, "true");
+        assert!(text.contains("v1 -> v2") && text.contains("newTag: v5"), "{text}");
+    }
+}

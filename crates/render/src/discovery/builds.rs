@@ -265,14 +265,7 @@ impl<'f> Kustomizations<'f> {
                 .iter()
                 .any(|entry| !is_within(entry, folder) && self.by_folder.contains_key(entry))
         };
-        // Overlays of the same name elsewhere make it their base.
-        let has_namesake_user = || {
-            self.by_folder
-                .keys()
-                .any(|other| split(other).1 == name && self.includes(other, folder))
-        };
         is_environment_name(name)
-            && !has_namesake_user()
             && !ancestors_and_root(above).any(|outer| self.includes(outer, folder))
             && self.by_folder.get(folder).is_some_and(includes_neighbour)
     }

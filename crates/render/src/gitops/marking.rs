@@ -1,7 +1,7 @@
 //! Writes into the two sides of a comparison what their diff does not show: which objects are left
 //! behind, which may be deleted although Git has them, and whose effect the other changes tell.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::emit;
@@ -105,10 +105,17 @@ fn unused_generations(old: &Layout<'_>, new: &Layout<'_>) -> BTreeSet<String> {
     };
     let families = BTreeSet::from_iter(only_in(new, old).into_iter().map(|(family, ..)| family));
     let mut generations = only_in(old, new);
-    generations.retain(|(family, _, id)| {
-        families.contains(family) && !new.values().any(|(file, _)| file.text.contains(&id.name))
-    });
-    generations.into_iter().map(|(_, path, _)| path).collect()
+    generations.retain(|(family, ..)| families.contains(family));
+    let mut paths_by_hash = BTreeMap::<&str, Vec<&String>>::new();
+    for (_, path, id) in &generations {
+        paths_by_hash.entry(id.name.rsplit('-').next().unwrap_or_default()).or_default().push(path);
+    }
+    for (file, _) in new.values().filter(|_| !generations.is_empty()) {
+        for word in file.text.split(|c: char| !c.is_ascii_alphanumeric()) {
+            paths_by_hash.remove(word);
+        }
+    }
+    paths_by_hash.into_values().flatten().cloned().collect()
 }
 
 fn is_kept_definition(file: &Placed, owner: &Node) -> bool {

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use countersign_plan::diff::Side;
 
 use super::comments::without_comment;
-use crate::text_diff::DiffLine;
+use crate::text_diff::{DiffLine, NO_LINE_END};
 
 /// A value that comes or goes, with the name of its field. An item of a list has no name.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -40,15 +40,41 @@ impl Assignment {
 
 /// The old and new scalars of the fields that both sides of a diff set, where they differ.
 pub(super) fn replaced_values(lines: &[DiffLine]) -> Vec<Assignment> {
-    let all: HashSet<Assignment> = assignments(lines, ':').into_iter().collect();
-    let names: HashSet<_> = all.iter().map(|line| (line.is_new, &line.name)).collect();
-    let replaced = all.iter().filter(|line| {
+    // A line that comes back beyond an unchanged one is of another field, as where two values are swapped.
+    let mut changed = HashSet::new();
+    let mut names = HashSet::new();
+    for run in changed_runs(lines) {
+        let all: HashSet<Assignment> = assignments(run, ':').into_iter().collect();
+        names.extend(all.iter().map(|line| (line.is_new, line.name.clone())));
+        let comes_back = |line: &Assignment| {
+            all.contains(&Assignment::new(!line.is_new, &line.name, &line.value))
+        };
+        changed.extend(all.iter().filter(|line| !comes_back(line)).cloned());
+    }
+    let replaced = changed.into_iter().filter(|line| {
         !line.name.is_empty()
             && !line.value.starts_with(['{', '['])
-            && names.contains(&(!line.is_new, &line.name))
-            && !all.contains(&Assignment::new(!line.is_new, &line.name, &line.value))
+            && names.contains(&(!line.is_new, line.name.clone()))
     });
-    replaced.cloned().collect()
+    replaced.collect()
+}
+
+/// The last line of a file, if a diff removes and adds it only because it gains or loses its line end.
+pub(super) fn line_with_other_end(lines: &[DiffLine]) -> Option<[String; 2]> {
+    let run = changed_runs(lines).last()?;
+    let all = assignments(run, ':');
+    let mut twins = run.windows(2).filter_map(|pair| match pair {
+        [DiffLine::Text(side, _, text), DiffLine::Meta(note)] if note == NO_LINE_END => {
+            Assignment::parse(*side != Side::After, text, ':')
+        }
+        _ => None,
+    });
+    twins.find(|twin| all.contains(twin)).map(|line| [line.name, line.value])
+}
+
+/// The parts of a diff between its unchanged lines.
+fn changed_runs(lines: &[DiffLine]) -> impl Iterator<Item = &[DiffLine]> {
+    lines.split(|line| matches!(line, DiffLine::Text(Side::Both, ..)))
 }
 
 /// Each with whether it is new.

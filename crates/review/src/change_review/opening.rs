@@ -200,7 +200,7 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
             let mut others = told.iter().filter_map(|position| entries.get(*position));
             let is_uniform = others
                 .all(|other| other.first.description.fields().eq(object.description.fields()));
-            update(object, &name).filter(|_| is_uniform).unwrap_or_else(|| with_verb("changes "))
+            update(object, &name, is_uniform).unwrap_or_else(|| with_verb("changes "))
         }
         (_, None, Verb::Delete) if object.is_dropped_hook => {
             with_verb(if object.id.kind == "Job" { "stops running " } else { "stops applying " })
@@ -226,14 +226,16 @@ fn main_field(description: &Description) -> Option<&FieldView> {
     (!has_more).then_some(*field)
 }
 
-/// Names the main field that changes, if it is short.
-fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
-    let field = main_field(&object.description)?;
+/// Names the main field that changes, if it is short. The objects of `name` may have only their new values
+/// in common.
+fn update(object: &ObjectChange, name: &Line, is_uniform: bool) -> Option<Line> {
+    let field =
+        main_field(&object.description).filter(|field| is_uniform || field.label == "replicas")?;
     let label = short_label(&field.label)?;
     let around = |verb: &str, preposition: &str| {
         [vec![Span::text(verb), Span::name(label), Span::text(preposition)], name.clone()].concat()
     };
-    Some(match (field.before.as_deref(), field.after.as_deref()) {
+    Some(match (field.before.as_deref().filter(|_| is_uniform), field.after.as_deref()) {
         (Some(old), Some(new)) if is_version_or_size(old) && is_version_or_size(new) => {
             let start = match field.label.as_str() {
                 "replicas" => [vec![Span::text("scales ")], name.clone()].concat(),
@@ -249,6 +251,7 @@ fn update(object: &ObjectChange, name: &Line) -> Option<Line> {
             [vec![Span::text("scales ")], name.clone(), vec![Span::text(" to "), Span::name(count)]]
                 .concat()
         }
+        _ if !is_uniform => return None,
         (None, _) => around("adds ", " to "),
         (_, None) => around("removes ", " from "),
         (Some(_), Some(_)) => around("changes ", " of "),

@@ -2,6 +2,7 @@
 //! generated ConfigMap or Secret into an update.
 
 use std::collections::BTreeMap;
+use std::slice;
 use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
@@ -23,7 +24,7 @@ use crate::verb::Verb;
 
 /// The share of their values that two objects must have in common, in percent.
 const MIN_SIMILARITY: usize = 70;
-/// With more pairs to compare than this, none are.
+/// With more pairs to compare than this, only the generations of one object are.
 const MAX_COMPARISONS: usize = 10_000;
 
 /// The ends of the paths of the fields that say what an object is for.
@@ -62,13 +63,16 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
     };
     let deleted: Vec<_> = with_mark(Mark::Delete).collect();
     let created: Vec<_> = with_mark(Mark::Create).take_while(|_| !deleted.is_empty()).collect();
-    if deleted.len() * created.len() > MAX_COMPARISONS {
-        return objects;
-    }
+    let compares_all = deleted.len() * created.len() <= MAX_COMPARISONS;
+    let generations: BTreeMap<_, _> =
+        created.iter().filter_map(|new| Some((family(&new.1.id)?, new))).collect_map();
 
     let mut candidates = Vec::new();
     for (old_position, old, old_values) in &deleted {
-        for (new_position, new, new_values) in &created {
+        let next = family(&old.id).and_then(|family| generations.get(&family).copied());
+        let partners =
+            if compares_all { created.as_slice() } else { next.map_or(&[][..], slice::from_ref) };
+        for (new_position, new, new_values) in partners {
             let has_moved = is_in_newer_group(&old.change.id, &new.change.id);
             if old.id.kind != new.id.kind
                 || (old.change.id.group != new.change.id.group && !has_moved)
@@ -100,6 +104,11 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
         }
     }
     slots.into_iter().flatten().collect()
+}
+
+/// What the generations of a generated ConfigMap or Secret have in common.
+fn family(id: &ResourceId) -> Option<[&str; 3]> {
+    Some([&id.kind, &id.namespace, generated_stem(id)?])
 }
 
 /// The values of the one side of a manifest, by path, without those that identify it.

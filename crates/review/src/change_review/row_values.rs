@@ -8,11 +8,13 @@ use countersign_plan::diff::{self, Segment, Side};
 use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
-use super::assignments::{Assignment, assignments, only_replacement, replaced_values, unfold};
+use super::assignments::{
+    Assignment, assignments, line_with_other_end, only_replacement, replaced_values, unfold,
+};
 use super::bulk;
 use super::comments::{comment_in, without_comment};
 use super::rows::Entry;
-use crate::text_diff::{DiffLine, NO_LINE_END, texts_on};
+use crate::text_diff::{DiffLine, texts_on};
 
 /// The changed lines of one file for which the rows have a field.
 #[derive(Default)]
@@ -242,16 +244,13 @@ impl RowValues {
         let assignments = assignments(lines, ':');
         let mut has_all = !assignments.is_empty();
         let all: HashSet<Assignment> = assignments.iter().cloned().collect();
-        let gains_line_end =
-            lines.iter().any(|line| matches!(line, DiffLine::Meta(note) if note == NO_LINE_END));
+        let last_line = line_with_other_end(lines);
         for assignment in assignments {
             // The diff of a file may remove and add its last line, or one that the diff of its text keeps.
+            let line = [assignment.name.clone(), assignment.value.clone()];
             let is_realigned = all
                 .contains(&Assignment { is_new: !assignment.is_new, ..assignment.clone() })
-                && (gains_line_end
-                    || self
-                        .kept_lines
-                        .contains(&[assignment.name.clone(), assignment.value.clone()]));
+                && (last_line.as_ref() == Some(&line) || self.kept_lines.contains(&line));
             // A build prints the number `1.0` as `1`.
             let whole = assignment
                 .value

@@ -162,7 +162,12 @@ fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
         let sides = [context.before(), context.after()].map(|side| side.get("spec")?.get(name));
         bounds.compare(name, sides, upper);
     }
-    if let Some(change) = bounds.looser.filter(|_| !has_no_limit(context.after())) {
+    let value = |budget: &Value, name| quote::scalar(budget.get("spec")?.get(name)?);
+    let allows_all = matches!(value(context.after(), "minAvailable").as_deref(), Some("0" | "0%"))
+        || value(context.after(), "maxUnavailable").as_deref() == Some("100%");
+    if has_no_limit(context.before()) && allows_all {
+        out.loosens("budget.looser", "lets all its pods be evicted at once");
+    } else if let Some(change) = bounds.looser.filter(|_| !has_no_limit(context.after())) {
         out.loosens(
             "budget.looser",
             format!("may let more of its pods be evicted at once ({change})"),
@@ -171,9 +176,8 @@ fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
         out.loosens("budget.looser", "protects other pods than before from eviction");
     }
     let allows_none = |budget: &Value| {
-        let value = |name| budget.get("spec").and_then(|spec| quote::scalar(spec.get(name)?));
-        matches!(value("maxUnavailable").as_deref(), Some("0" | "0%"))
-            || value("minAvailable").as_deref() == Some("100%")
+        matches!(value(budget, "maxUnavailable").as_deref(), Some("0" | "0%"))
+            || value(budget, "minAvailable").as_deref() == Some("100%")
             || has_no_limit(budget)
     };
     let is_told = context.incoming(edge_types::EVICTION_BLOCKED).next().is_some();

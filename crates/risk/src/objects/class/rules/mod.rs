@@ -3,6 +3,7 @@
 
 mod access;
 mod admission;
+mod alerts;
 pub(super) mod argo_project;
 mod cilium_policy;
 mod cluster;
@@ -68,6 +69,7 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     namespace::evaluate(context, out);
     cluster::evaluate(context, out);
     sealed_secret::evaluate(context, out);
+    alerts::evaluate(context, out);
     argo_project::evaluate(context, out);
     custom::evaluate(context, out);
     neighbors::evaluate(context, out);

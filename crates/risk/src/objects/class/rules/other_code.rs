@@ -119,18 +119,16 @@ fn command_line(container: &Value) -> Vec<String> {
 
 /// Whether an argument only tunes a program, as `--workers=4` does. Other numbers may choose a process or a user.
 fn is_plain_setting(argument: &str) -> bool {
-    const LAST_WORDS: [&str; 12] = [
+    const NAMES: [&str; 4] = ["debug", "log-level", "log.level", "v"];
+    const LAST_WORDS: [&str; 9] = [
         "burst",
         "concurrency",
-        "debug",
         "interval",
-        "level",
         "period",
         "qps",
         "retries",
         "threads",
         "timeout",
-        "v",
         "workers",
     ];
     let Some((name, value)) = argument.strip_prefix("--").and_then(|option| option.split_once('='))
@@ -138,9 +136,10 @@ fn is_plain_setting(argument: &str) -> bool {
         return false;
     };
     let separators = ['-', '_', '.'];
+    let last_word = name.rsplit(separators).next().unwrap_or_default();
     let number = value.trim_end_matches(['h', 'm', 's']);
     name.chars().all(|letter| letter.is_ascii_alphanumeric() || separators.contains(&letter))
-        && name.rsplit(separators).next().is_some_and(|word| LAST_WORDS.contains(&word))
+        && (NAMES.contains(&name) || LAST_WORDS.contains(&last_word))
         && (number.parse::<u64>().is_ok() || value.parse::<bool>().is_ok())
 }
 
@@ -175,6 +174,7 @@ mod tests {
             ("--plugin=/tmp/a", false),
             ("--a;b-workers=1", false),
             ("--target=1", false),
+            ("--security-level=0", false),
             ("--anonymous-auth=true", false),
             ("--exec=sh", false),
             ("4", false),

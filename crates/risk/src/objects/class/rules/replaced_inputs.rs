@@ -22,7 +22,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 26] = [
+const EXCEPTIONS: [Exception; 25] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -141,11 +141,6 @@ const EXCEPTIONS: [Exception; 26] = [
                 && !has_text(before, &|text| text.eq_ignore_ascii_case("Enforce"))
         },
         says: "only reported before, too",
-    },
-    Exception {
-        rule: "prometheus.alert-removed",
-        applies: only_renames_alerts,
-        says: "renames an alert; routes and silences that match its old name no longer do",
     },
     Exception {
         rule: "prometheus.targets-changed",
@@ -387,25 +382,6 @@ fn reads_all_inputs(template: &str) -> bool {
 fn only_widens_selector(before: &Value, after: &Value) -> bool {
     let selectors = after.pointer("/spec/selector").zip(before.pointer("/spec/selector"));
     selectors.is_some_and(|(new, old)| selector_covers(new, old)) && keeps_scope(before, after)
-}
-
-/// Whether the alerts of a PrometheusRule keep their places, and those with a new name all but their annotations.
-fn only_renames_alerts(before: &Value, after: &Value) -> bool {
-    let [old, new] = [before, after].map(|side| {
-        let groups = list(side, "/spec/groups").iter();
-        Vec::from_iter(
-            groups.flat_map(|group| list(group, "/rules").iter().map(move |rule| (group, rule))),
-        )
-    });
-    !old.is_empty()
-        && old.len() == new.len()
-        && old.iter().zip(&new).all(|((old_group, old), (new_group, new))| {
-            old.get("alert") == new.get("alert")
-                || (old_group.get("labels") == new_group.get("labels")
-                    && ["expr", "for", "labels", "record"]
-                        .iter()
-                        .all(|field| old.get(field) == new.get(field)))
-        })
 }
 
 fn only_respells_url(before: &Value, after: &Value) -> bool {

@@ -230,7 +230,9 @@ impl<'a> Namespace<'a> {
         let [least, most] = ["/spec/minAvailable", "/spec/maxUnavailable"].map(|at| {
             budget.value.pointer(at).map(|one| resolve_int_or_percent(Some(one), "0", pods, true))
         });
-        if pods > 0 && (least.is_some_and(|least| least >= pods) || most == Some(0)) {
+        let has_no_limit = least.is_none() && most.is_none();
+        if pods > 0 && (has_no_limit || least.is_some_and(|least| least >= pods) || most == Some(0))
+        {
             found.extend(selected.map(|one| edge(one.id, budget.id, edge_types::EVICTION_BLOCKED)));
         }
     }
