@@ -174,6 +174,11 @@ fn report_outcome(
     if args.saved_plan.is_some() {
         resume = "--resume --saved-plan NEW_FILE";
     }
+    if applied.is_stale {
+        return Err(fault.hint(format!(
+            "the rest of the plan no longer fits the target: give it up with `countersign apply {plan} --abandon --reason …`, and plan again. `{resume}` helps only once the target is put back"
+        )));
+    }
     Err(fault.hint(format!("fix the cause, then `countersign apply {plan} {resume}`, or give up with `--abandon --reason …` and plan again")))
 }
 

@@ -103,8 +103,8 @@ fn counts(rows: &[Row]) -> BTreeMap<Kind, usize> {
     counts
 }
 
-fn names<'l>(people: impl IntoIterator<Item = &'l Label>) -> String {
-    people.into_iter().map(Label::as_str).collect::<Vec<_>>().join(" ")
+fn names<'l>(people: impl IntoIterator<Item = &'l Label>, separator: &str) -> String {
+    people.into_iter().map(Label::as_str).collect::<Vec<_>>().join(separator)
 }
 
 fn review(row: &Row) -> String {
@@ -116,7 +116,7 @@ fn review(row: &Row) -> String {
             format!(
                 "reviewed{} by {} at {at}",
                 if at > by { " late" } else { "" },
-                names(reviewers)
+                names(reviewers, " ")
             )
         }
     }
@@ -126,7 +126,7 @@ fn review(row: &Row) -> String {
 fn accepted(row: &Row) -> String {
     let Some(accepted) = &row.accepted else { return String::new() };
     let denials: Vec<String> = accepted.denials.iter().map(ToString::to_string).collect();
-    format!("{} accepted {}", names(&accepted.by), denials.join(", "))
+    format!("{} accepted {}", names(&accepted.by, " "), denials.join(", "))
 }
 
 fn text(row: &Row) -> String {
@@ -141,7 +141,8 @@ fn text(row: &Row) -> String {
         (!row.requester.is_empty()).then(|| format!("by {}", Untrusted::value(&row.requester))),
     );
     parts.extend(
-        (!row.approvers.is_empty()).then(|| format!("approved by {}", names(&row.approvers))),
+        (!row.approvers.is_empty())
+            .then(|| format!("approved by {}", names(&row.approvers, " and "))),
     );
     parts.extend((row.commits > 1).then(|| format!("{} commits as one", row.commits)));
     parts.extend((!row.rebuilt).then(|| "not rendered again".to_owned()));
@@ -203,7 +204,7 @@ fn csv(rows: &[Row]) -> String {
             row.plan.clone(),
             row.digest.map(|digest| digest.to_string()).unwrap_or_default(),
             row.requester.clone(),
-            names(&row.approvers),
+            names(&row.approvers, " "),
             row.class.map(|class| class.to_string()).unwrap_or_default(),
             row.result.to_owned(),
             row.reason.clone(),

@@ -325,7 +325,7 @@ fn compare_current(
         }
         (_, Some(uncommitted)) => Ok(uncommitted),
         (Ok(None), None) => {
-            session.note("There are no uncommitted edits, and no commits beyond the default branch. `countersign diff HEAD` reviews the last commit, and `countersign diff --history 50` the last fifty.");
+            session.note("The files are as in HEAD, which has no commits beyond the default branch. `countersign diff HEAD` reviews the last commit, and `countersign diff --history 50` the last fifty.");
             Ok(("this checkout".to_owned(), Diff::default()))
         }
         (Err(error), None) => Err(error),

@@ -299,7 +299,9 @@ impl Report<'_> {
         for details in self.diff.warnings.iter().take(MAX_LISTED).cloned() {
             gaps.push(Gap { lead: "WARNING", details, advice: "" });
         }
-        let not_understood_advice = if suggested_options.is_some() || self.rules.has_typed_command()
+        let not_understood_advice = if suggested_options.is_some()
+            || self.rules.has_typed_command()
+            || !failures.is_empty()
         {
             ""
         } else {

@@ -89,7 +89,7 @@ fn a_kind_that_now_has_another_default_gives_another_result() {
     project.approved(&json!([applies(&widget)]));
     kind.defined(&project, &json!({"type": "integer", "default": 7}));
     project.until_dry(&widget, |_, answer| answer["spec"]["size"] == 7);
-    project.refuses(13, &["/spec/size would become 7, and absent when planned"]);
+    project.refuses(13, &["/spec/size would become 7, but was to be absent when planned"]);
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn a_mutating_policy_that_was_added_gives_another_result() {
     project.policy(Policy::Adds);
     project.creation_refuses(
         13,
-        &["ConfigMap", "/data/added would become \"by-policy\", and absent when planned"],
+        &["ConfigMap", "/data/added would become \"by-policy\", but was to be absent when planned"],
     );
 }
 

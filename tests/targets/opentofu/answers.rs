@@ -104,3 +104,19 @@ fn the_hook_plans_an_apply_instead() {
     let [name] = world.shop.names("shop/plans").try_into().unwrap_or_else(|_| panic!("{answer}"));
     assert_eq!(world.change(&name, "terraform_data.web")["after"]["input"], "large");
 }
+
+#[test]
+fn a_sandbox_gets_a_local_state_only_from_the_project_and_only_that_of_its_target() {
+    let world = world();
+    let state = world.shop.text("shop/terraform.tfstate");
+    let plan_with = |path: &str| {
+        let backend = format!("terraform {{\n  backend \"local\" {{ path = \"{path}\" }}\n}}\n");
+        world.write("main.tf", &(backend + &MODULE.replace("small", "large")));
+        world.run(&["plan", "--sandbox"])
+    };
+    world.shop.write("far.tfstate", &state);
+    let far = world.shop.path("far.tfstate").display().to_string();
+    plan_with(&far).exits(16).says(&["does not lie in the project", "move it there"]);
+    world.write("other.tfstate", &state.replace("lineage\":\"", "lineage\":\"0"));
+    plan_with("other.tfstate").exits(16).says(&["not known to be the state", "`lineage`"]);
+}

@@ -53,7 +53,7 @@ const THIEF_REJECTS: &str = "git clean -qfd; cs reject --pr one --key ../bob --r
 #[test]
 fn a_key_cannot_reject_its_own_revocation_before_any_judge() {
     let team = revocation_in_a_ref();
-    team.says(&format!("{THIEF_REJECTS} mine; check"), 11, "");
+    team.says(&format!("{THIEF_REJECTS} mine; check"), 11, "Your rejection does not stop");
     let comment = team.read("../comment").replace('`', "");
     assert!(comment.contains("The rejection by bob is set aside"), "{comment}");
     assert_eq!(comment.matches("“mine”").count(), 1, "{comment}");

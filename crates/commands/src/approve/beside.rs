@@ -12,6 +12,7 @@ use countersign_verify::beside::request_subject;
 
 use super::{ApproveOutcome, SignedDecision, confirm, new_decision, signature_files};
 use crate::outstanding::FollowUps;
+use crate::pull_requests::key_recovery::revokes_key;
 use crate::pull_requests::merged_records::{has_same_trust, signed_for};
 use crate::pull_requests::open_requests::{Origin, PullRequest};
 use crate::session::keys;
@@ -50,6 +51,12 @@ impl InRef<'_> {
         }
         let person = keys::load_person(key, false, trusted, session)?;
         confirm::show_signing_key(&person, session);
+        // A branch with a merge conflict can be rejected too.
+        if revokes_key(self.origin, self.request, &person, trusted).unwrap_or(false) {
+            session.warn(
+                "Your rejection does not stop this pull request, because it revokes your key. Its signers must confirm that they have seen your reason. To stop it, ask a colleague to reject it.",
+            );
+        }
         let seconds = i64::from(trusted.root.approval_max_hours()) * 3_600;
         let predicate =
             new_decision(Decision::Reject, seconds, reason, trusted, &person, session.now())?;

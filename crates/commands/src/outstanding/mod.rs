@@ -12,7 +12,7 @@ mod unrecorded;
 
 use std::fmt;
 
-use countersign_change::request::{Records, RequestRef, TargetName, fetch_beside};
+use countersign_change::request::{Records, RequestId, RequestRef, TargetName, fetch_beside};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_manifest::document::plan::PlanDocument;
@@ -20,7 +20,7 @@ use countersign_plan::Plan;
 use countersign_project::git::ObjectId;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::{Untrusted, shell_quote};
+use countersign_review::shell_quote;
 use countersign_verify::change::Change;
 
 pub use self::branch::Merge;
@@ -302,10 +302,15 @@ impl OutstandingPlan {
 
     /// It is named, because a merge may have got the records of another pull request with the same diff.
     fn place_of_signatures(&self) -> String {
-        match Vec::from_iter(&self.merge.requests).as_slice() {
-            [only] => format!("pull request {}", Untrusted::name(*only)),
+        match self.request_numbers().as_slice() {
+            [only] if self.merge.requests.len() == 1 => format!("pull request {only}"),
             _ => "its pull request".to_owned(),
         }
+    }
+
+    /// The id of a pull request without a number is a hash, which tells people nothing.
+    fn request_numbers(&self) -> Vec<u64> {
+        self.merge.requests.iter().filter_map(|id| RequestId::parse(id)?.number()).collect()
     }
 }
 
@@ -348,8 +353,8 @@ impl fmt::Display for OutstandingPlan {
             ),
         }?;
         write!(f, " Merge: {:.12}", self.merge.last.as_str())?;
-        for request in &self.merge.requests {
-            write!(f, ", pull request {}", Untrusted::name(request))?;
+        for number in self.request_numbers() {
+            write!(f, ", pull request {number}")?;
         }
         f.write_str(".")
     }

@@ -3,12 +3,15 @@
 //! No judge makes an exception for that rejection. The jobs move its file instead, so that the check, the
 //! audit, the publisher and the verifier all read the same records.
 
-use countersign_change::request::{RequestError, WorkTree, is_plan_record};
+use countersign_change::request::{RequestError, WorkTree, is_plan_record, merge_result};
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::is_key_recovery;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_verify::rules::TRUST_FILE;
+
+use super::open_requests::{Origin, PullRequest};
+use crate::session::keys::Person;
 
 const MAX_TRUST_BYTES: u64 = 16 << 20;
 
@@ -27,4 +30,19 @@ pub(crate) fn recovered_root(
     let bytes = tree.repository().file(merged, &trust_file, MAX_TRUST_BYTES)?;
     let next = bytes.and_then(|bytes| TrustRoot::parse(&bytes).ok());
     Ok(next.filter(|next| is_key_recovery(trusted, next)))
+}
+
+/// Whether a pull request only recovers from the loss of the key with which `person` signs.
+pub(crate) fn revokes_key(
+    Origin { tree, tip, .. }: &Origin,
+    request: &PullRequest,
+    person: &Person,
+    trusted: &Trusted,
+) -> Result<bool, RequestError> {
+    let merged = merge_result(tree.repository(), tip, request.head.clone())?;
+    let differences = tree.repository().differences(tip, &merged)?;
+    Ok(recovered_root(tree, &merged, &differences, trusted)?.is_some_and(|next| {
+        let mut keys = next.all_keys().into_iter().filter(|key| !next.is_revoked_key(key));
+        !keys.any(|key| key.fingerprint() == person.fingerprint)
+    }))
 }

@@ -164,7 +164,9 @@ fn describe_change_drift(planned: &Change, now: &Change, found: &mut Vec<String>
             let (would, was) =
                 (format_value(field.after.as_ref()), format_value(field.before.as_ref()));
             let path = field.path;
-            found.push(format!("{shown}: {path} would become {would}, and {was} when planned"));
+            found.push(format!(
+                "{shown}: {path} would become {would}, but was to be {was} when planned"
+            ));
         }
     }
 }

@@ -58,9 +58,12 @@ pub enum ModuleRefusal {
     /// An AWS profile that the sandbox needs gives no keys.
     #[error("signed-out: {0}")]
     SignedOut(countersign_remote::aws_credentials::CredentialsNotFound),
-    /// A path for the sandbox resolves outside the project, or is not a state file.
-    #[error("no-sandbox: {path} does not lie in the project, or is not the state of this target", path = .0.display())]
+    /// A path for the sandbox resolves outside the project.
+    #[error("no-sandbox: {path} does not lie in the project", path = .0.display())]
     Outside(PathBuf),
+    /// The local state that the module names is no state, or may be that of another target.
+    #[error("no-sandbox: {path} is not known to be the state of this target", path = .0.display())]
+    OtherState(PathBuf),
     /// The repository has providers in a folder that the program searches implicitly.
     #[error(
         "bundled-provider: {0} has providers, which are programs that no lock file has to name"
@@ -310,7 +313,10 @@ impl TargetError for ObserveError {
                     "first remove `prevent_destroy` or the condition in a separate plan"
                 }
                 ModuleRefusal::Outside(_) => {
-                    "the sandbox can read only files in the project; set the target's `lineage`, or keep the state in a shared backend"
+                    "the sandbox can read only files in the project; move it there, or use a remote backend or mirror"
+                }
+                ModuleRefusal::OtherState(_) => {
+                    "if it is, set the target's `lineage` to the one in that file; otherwise correct the path in the backend"
                 }
                 ModuleRefusal::SignedOut(_) => {
                     "sign in as for the `aws` program (`aws sso login`), or choose another profile with AWS_PROFILE"

@@ -313,11 +313,12 @@ impl ModuleObserver<'_> {
         };
         if from.metadata().is_ok_and(|found| found.len() > 0) {
             let outside = || Error::from(ModuleRefusal::Outside(from.clone()));
+            let other = || Error::from(ModuleRefusal::OtherState(from.clone()));
             let real = from.canonicalize().ok().filter(|real| self.is_in_project(real));
             let bytes = files::read_path(&real.ok_or_else(outside)?, MAX_STATE_BYTES)?;
-            let text = String::from_utf8(bytes).map_err(|_| outside())?;
+            let text = String::from_utf8(bytes).map_err(|_| other())?;
             let state: Value = serde_json::from_str(&text).unwrap_or_default();
-            let found = state.get("lineage").and_then(Value::as_str).ok_or_else(outside)?;
+            let found = state.get("lineage").and_then(Value::as_str).ok_or_else(other)?;
             // The module must not get the state of another target.
             let is_own = match &self.target().lineage {
                 Some(pinned) => pinned == found,
@@ -326,7 +327,7 @@ impl ModuleObserver<'_> {
                 }
             };
             if !is_own {
-                return Err(outside());
+                return Err(other());
             }
             work_dir.write_support_file(&to, &text)?;
         }
