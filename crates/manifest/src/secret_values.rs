@@ -65,7 +65,7 @@ pub enum SecretError {
     },
     /// A secret value was added or changed.
     #[error(
-        "Secret {name}: {at} differs from the existing file; a plan can keep or delete secret values, but can neither add nor change them"
+        "Secret {name}: {at} is new or has another value; a plan can keep or delete secret values, but can neither add nor change them"
     )]
     Added {
         /// Namespace and name.

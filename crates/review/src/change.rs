@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{Label, Pointer, ResourceId};
 use countersign_manifest::document::effect::{Certainty, Change, Class, Flag, Step};
+use countersign_manifest::document::preview::Because;
 use countersign_manifest::document::root_module::PlannedChange;
 use countersign_plan::built::marks::Cause;
-use countersign_risk::objects::assessment::Assessment;
+use countersign_risk::objects::assessment::{Assessment, RETAINED_RULE};
 use countersign_risk::objects::object_fields::is_workload;
 
 use super::built::{self, Story};
@@ -139,7 +140,11 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
         let is_refused = refused.contains(change.id.to_string().as_str());
         let mut notes = Vec::new();
         // The errors of a draft name the immutable field and the way on. Nobody can plan a draft again.
-        if !(is_refused && in_tree && page.draft.is_some()) {
+        let is_told = is_refused && in_tree;
+        // Nor has a draft a change set that could leave anything out.
+        if page.draft.is_none()
+            || !(is_told || change.preview.because == Because::AbsentFromChangeSet)
+        {
             notes.extend(change_notes::preview(change));
         }
         notes.extend(planned.into_iter().flat_map(change_notes::origin));
@@ -170,7 +175,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
             verb: if is_refused && !change.before.is_null() {
                 Verb::Update
             } else {
-                verb(change, planned)
+                verb(change, planned, assessment)
             },
             story: None,
             effects: change_notes::explanations(assessment),
@@ -191,7 +196,11 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
     order.into_iter().zip(1..).map(item).collect()
 }
 
-fn verb(change: &Change, planned: Option<&PlannedChange>) -> Verb {
+fn verb(change: &Change, planned: Option<&PlannedChange>, assessment: Option<&Assessment>) -> Verb {
+    let mut reasons = assessment.into_iter().flat_map(|one| &one.reasons);
+    if change.actions == [Step::Delete] && reasons.any(|reason| reason.rule == RETAINED_RULE) {
+        return Verb::Forget;
+    }
     match planned.filter(|_| change.actions == [Step::Update]) {
         Some(planned) if planned.forgets() => Verb::Forget,
         Some(planned) if !planned.imports.is_empty() => Verb::Import,

@@ -44,8 +44,8 @@ mod wrap;
 
 pub use approvals::{ApprovalsView, IgnoredApproval};
 pub use change_review::{
-    ChangeContext, ChangeReview, Gap, Lead, fails_without_download, is_only_unset_variables,
-    is_workflow,
+    ChangeContext, ChangeReview, Gap, Lead, fails_without_download, further_definitions,
+    is_only_unset_variables, is_workflow,
 };
 pub use cost::format_range as format_cost_range;
 pub use json::json;

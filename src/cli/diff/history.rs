@@ -123,13 +123,18 @@ fn headline(history: &History) -> String {
     let History { examined, commits, .. } = history;
     let of_those = if commits.is_empty() { "." } else { ". Of those:" };
     let count = commits.len();
+    let what = if commits.iter().any(|commit| commit.changes_only_rules) {
+        "what is deployed, or Countersign's configuration"
+    } else {
+        "what is deployed"
+    };
     let Some(latest) = history.latest_not_understood() else {
-        return format!("{count} of the last {examined} commits change what is deployed{of_those}");
+        return format!("{count} of the last {examined} commits change {what}{of_those}");
     };
     format!(
         "Not understood: {} of the last {examined} commits, whose files no current target renders.\n\
          `countersign diff {latest}` shows the latest.\n\n\
-         {count} of the others change what is deployed{of_those}",
+         {count} of the others change {what}{of_those}",
         history.not_understood.len()
     )
 }

@@ -35,6 +35,22 @@ fn a_table_that_may_be_replaced_fails_every_threshold() {
 }
 
 #[test]
+fn a_table_is_not_said_to_move_to_another_name_nor_to_be_destroyed_if_it_is_retained() {
+    let shop = Shop::bare();
+    let review = |old: &str, new: &str| {
+        shop.write("shop/old.yaml", format!("{TOPIC}{old}"));
+        shop.write("shop/new.yaml", format!("{TOPIC}{new}"));
+        shop.run(&["diff", "old.yaml", "new.yaml"]).exits(0).stdout
+    };
+    let renamed = review(TABLE, &TABLE.replace("Orders", "Sales"));
+    assert!(renamed.starts_with("DATA-LOSS") && !renamed.contains("moves"), "{renamed}");
+    let retained = review(&format!("{TABLE}    DeletionPolicy: Retain\n"), "");
+    assert!(retained.starts_with("Forgets") && retained.contains("1 to forget"), "{retained}");
+    let edited = review(TABLE, &TABLE.replace("-orders", "-sales"));
+    assert!(!edited.contains("absent from the change set"), "{edited}");
+}
+
+#[test]
 fn the_output_of_pulumi_is_named() {
     let json = r#"{"steps": [{"op": "same", "urn": "urn:pulumi:dev::shop::pulumi:pulumi:Stack::shop-dev"}]}"#;
     let text =

@@ -134,6 +134,21 @@ fn a_second_definition_in_a_plain_directory_is_said_to_be_text() {
         review(&team, "sed -i s/1.0/1.1/ app/east/web.yaml; sed -i s/1.0/2.0/ app/west/web.yaml");
     assert!(text.contains("Read only as text: app/west/web.yaml, which has another"), "{text}");
     assert!(text.contains("web:2.0") && text.contains("Policies pass on what was read."), "{text}");
+    team.says("cs -q diff --fail-on outage", 1, "could not be rendered");
+}
+
+#[test]
+fn a_file_that_only_moves_is_said_to_change_nothing() {
+    let team = without_project(&[("app/a.yaml", &config_map("a")), ("app/web.yaml", WEB)]);
+    let text = review(&team, "git mv app/a.yaml app/b.yaml");
+    assert!(text.starts_with("Only moves files"), "{text}");
+}
+
+#[test]
+fn a_comment_in_a_file_with_crlf_has_no_line_end() {
+    let team = without_project(&[("app/web.yaml", &WEB.replace('\n', "\r\n"))]);
+    let text = review(&team, "sed -i 's/1}}/2}} # sale/' app/web.yaml");
+    assert!(text.contains("\"sale\"") && !text.contains("u{d}"), "{text}");
 }
 
 #[test]

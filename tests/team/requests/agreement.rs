@@ -80,7 +80,7 @@ fn the_audit_and_the_verifier_both_tell_of_a_late_signature() {
     let team = team_with_refs();
     team.says("git tag start main; sed -i s/one/two/ manifests/a.yaml; check", 11, "");
     team.ok("sha256sum plans/*/plan.json | cut -c 1-64 > ../digest");
-    team.says("git clean -qfd; land", 11, "");
+    team.says("git clean -qfd; land", 11, "countersign approve --pr NUMBER");
     team.ok("git clean -qfd; cs approve --pr one --key ../bob --digest $(cat ../digest); cs ci merged --base HEAD^");
     team.says("git clean -qfd; cs audit", 0, "bob signed after the merge");
     assert!(team.verify("start", None).to_string().contains("AFTER THE MERGE"));

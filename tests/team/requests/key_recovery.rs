@@ -216,3 +216,17 @@ fn no_starting_point_comes_after_a_standing_approval() {
         cs trust remove carol; save; git push -q origin main; cs ledger create");
     team.says(&format!("branch one; {EDIT}; land"), 11, "without the previous quorum");
 }
+
+#[test]
+fn the_exact_revert_of_a_pushed_trust_json_is_refused_with_a_way_on_that_works() {
+    let team = team_with_refs();
+    team.says("cs trust renew; land", 11, "revert it");
+    team.says(
+        "branch two; git checkout -q main^ -- trust.json; check",
+        17,
+        "merge it past the check",
+    );
+    team.says("git clean -qfd; land", 11, "later merges are applied again");
+    team.says("branch three; sed -i s/one/two/ manifests/a.yaml; check", 11, "");
+    team.says(&format!("git clean -qfd; {SIGN}sign bob; land"), 0, "Recorded");
+}

@@ -330,7 +330,8 @@ impl MergeJob<'_> {
             rule_history::ensure_approved(tree, base, since.as_ref(), session)
                 .map_err(|refusal| self.with_later_approval(refusal, since.as_ref(), session))?;
         }
-        let checked = check(self.inputs(RecordPlace::of(records)), session)?;
+        let mut checked = check(self.inputs(RecordPlace::of(records)), session)?;
+        checked.is_merged_with_ref = records.is_some();
         let Err(refusal) = checked.verdict().map(drop) else { return Ok(checked) };
         // This rejection is beside no plan, so the plans themselves would pass.
         if let Some(records) = records

@@ -74,7 +74,7 @@ impl PullRequestCheck {
                     "try again after the freeze. If it cannot wait, merge an approved change of `freezes` in countersign.toml; or, if trust.json has a role for emergencies, commit a plan of it (`countersign plan --base BRANCH`), and approve that with `--emergency`",
                 )
             }
-            PlanObjection::Refused(refusal) if let Some(request) = &self.request_with_ref => {
+            PlanObjection::Refused(refusal) if let Some(request) = self.request_to_name(refusal) => {
                 let error = explain_for_ref(refusal, &shell_quote(request), &shown);
                 if has_uncounted_approval(plan) {
                     error.because(AUTHORS_DO_NOT_COUNT)
@@ -134,6 +134,12 @@ impl PullRequestCheck {
             Objection::Unverifiable(files) => self.explain_unverifiable(files),
             Objection::Undecided => unfinished(),
         }
+    }
+
+    /// What `--pr` takes, if the next step is about the pull request. A merged one can only be signed.
+    fn request_to_name(&self, refusal: &Refusal) -> Option<&str> {
+        let is_signed_late = self.is_merged_with_ref && refusal.awaits_approvals();
+        self.request_with_ref.as_deref().or(is_signed_late.then_some("NUMBER"))
     }
 
     /// With a placeholder, unless the job knows its pull request.

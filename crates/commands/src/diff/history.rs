@@ -52,6 +52,8 @@ pub struct CommitVerdict {
     pub class: Class,
     /// How many objects it changes.
     pub changes: usize,
+    /// Whether it changes nothing but Countersign's configuration.
+    pub changes_only_rules: bool,
     /// Whether a policy denies it, or `plan` refuses it.
     pub is_denied: bool,
     /// Whether its approvers must acknowledge a loss of data, an outage or an unknown effect.
@@ -90,6 +92,8 @@ impl CommitVerdict {
                 .iter()
                 .map(|draft| draft.plan.document().effect.changes.len())
                 .sum(),
+            changes_only_rules: is_complete
+                && diff.drafts.iter().all(|draft| draft.plan.document().effect.target.is_rules()),
             is_denied: diff.is_denied(),
             needs_acknowledgement: class >= Class::Outage || diff.drafts.iter().any(is_unknown),
             has_unknown_effect: !is_complete || diff.drafts.iter().any(is_unknown),

@@ -14,7 +14,7 @@ use countersign_project::config::DownloadConsent;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::source_prefix;
 use countersign_render::{Builds, Reads};
-use countersign_review::{DraftOf, is_workflow};
+use countersign_review::{DraftOf, further_definitions, is_workflow};
 
 use super::drafter::Drafter;
 use super::rules::label;
@@ -292,6 +292,9 @@ impl<'c> TreeComparer<'c> {
             }
         }
         for draft in &mut diff.drafts {
+            for (path, _) in further_definitions(&draft.plan.document().effect) {
+                diff.paths.insert(format!("{}{path}", changes.prefix), ReadState::PartlyRead);
+            }
             let proposal = &draft.plan.document().proposal;
             let name = (proposal.environment.clone(), proposal.target.clone());
             if changes.built.get(&name).is_some_and(|built| built.stops_building) {

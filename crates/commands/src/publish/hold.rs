@@ -76,6 +76,7 @@ impl Cause {
         let until = end_of_freeze(&check).filter(|_| is_uncovered);
         let check = PullRequestCheck {
             request_with_ref: None,
+            is_merged_with_ref: false,
             briefing: Default::default(),
             found: check,
             plans_folder: "plans".into(),
@@ -247,7 +248,7 @@ impl Refusals {
                 let lift =
                     "if it cannot wait, merge an approved change of `freezes` in countersign.toml";
                 let others = format!(
-                    "later changes of other environments wait too: to let them pass, {revert}"
+                    "later changes of other environments wait too: to let them pass, {revert}; the check refuses that in a freeze, so an administrator merges it"
                 );
                 (reasons, vec![wait, lift.to_owned(), others])
             }

@@ -114,7 +114,8 @@ pub fn trust_rollback_error(
     let message = format!("trust.json has version {new}, and another one had version {version}");
     Some(
         WorkflowError::new(Code::TrustInvalid, message)
-            .hint("run `countersign trust renew` to give it a higher version"),
+            .hint(format!("run `countersign trust renew` until its version is above {version}"))
+            .hint("if this only reverts a push that nobody approved, leave the version as it is, and have an administrator merge it past the check"),
     )
 }
 

@@ -82,7 +82,7 @@ impl Terms {
         };
         match assessed().find(is_unexamined) {
             Some((change, _)) => {
-                Err(format!("no rule examines the change of {}", display_id(&change.id)))
+                Err(format!("no risk rule examines the change of {}", display_id(&change.id)))
             }
             None => Ok(()),
         }

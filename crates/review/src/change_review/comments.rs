@@ -211,7 +211,9 @@ fn place_of(code: &str) -> Option<String> {
 
 pub(super) fn comment_in(line: &str) -> Option<&str> {
     let comment = line.strip_prefix(without_comment(line))?;
-    Some(comment.trim_start_matches('#').trim()).filter(|text| !text.is_empty())
+    // A diff has the carriage return of CRLF escaped.
+    Some(comment.trim_start_matches('#').trim_end_matches("\\u{d}").trim())
+        .filter(|text| !text.is_empty())
 }
 
 /// In YAML and HCL, a comment begins with a `#` that follows a space and is outside quotes.

@@ -1,6 +1,6 @@
 //! An object that leaves a build may never have been deployed, or may stay deployed by another target.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::json::list;
@@ -68,21 +68,23 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
 
 /// Without a project, the target that adds an object may be in the cluster that has it from another one.
 pub(super) fn doubt_creations(plans: &mut [PlanChanges<'_>], context: ChangeContext<'_>) {
-    let mut leaving = BTreeSet::new();
+    let mut leaving = BTreeMap::new();
     for plan in plans.iter().filter(|_| context.environments_are_guessed) {
-        let environment = &plan.page.plan.proposal.environment;
+        let proposal = &plan.page.plan.proposal;
         let gone = plan
             .objects
             .iter()
             .filter(|object| matches!(object.description.verb, Verb::Delete | Verb::Leave));
-        leaving.extend(gone.map(|object| (environment, content(&object.change.before))));
+        let keys = gone.map(|object| (&proposal.environment, content(&object.change.before)));
+        leaving.extend(keys.map(|key| (key, &proposal.target)));
     }
     for plan in plans.iter_mut().filter(|_| !leaving.is_empty()) {
-        let environment = &plan.page.plan.proposal.environment;
+        let proposal = &plan.page.plan.proposal;
         for object in
             plan.objects.iter_mut().filter(|object| object.description.verb == Verb::Create)
         {
-            if leaving.contains(&(environment, content(&object.change.after))) {
+            let old_target = leaving.get(&(&proposal.environment, content(&object.change.after)));
+            if old_target.is_some_and(|target| **target != proposal.target) {
                 let doubt = "it only moves, if the target that it leaves is the same cluster";
                 object.description.effects.push(vec![Span::text(doubt)]);
                 object.is_conditional = true;

@@ -138,8 +138,20 @@ pub(super) fn changes_only_layout(edits: &[Edit], context: ChangeContext<'_>) ->
 }
 
 fn only_deletes_files(edits: &[Edit], context: ChangeContext<'_>) -> bool {
+    edits.iter().all(Edit::deletes_file) && are_all_sources(edits, context)
+}
+
+fn only_moves_files(edits: &[Edit], context: ChangeContext<'_>) -> bool {
+    let [old, new] = [false, true].map(|is_new| {
+        let contents = edits.iter().filter_map(|edit| edit.content.as_ref());
+        BTreeSet::from_iter(contents.filter(|one| one.is_new == is_new).map(|one| one.digest))
+    });
+    !old.is_empty() && old == new && old.len() * 2 == edits.len() && are_all_sources(edits, context)
+}
+
+fn are_all_sources(edits: &[Edit], context: ChangeContext<'_>) -> bool {
     let shown = BTreeSet::from_iter(edits.iter().map(|edit| &edit.path));
-    edits.iter().all(Edit::deletes_file) && context.sources.iter().all(|path| shown.contains(path))
+    context.sources.iter().all(|path| shown.contains(path))
 }
 
 /// Never claims that nothing changes if a part was not read.
@@ -176,6 +188,9 @@ pub(super) fn without_rows(
         (false, true) => vec![Span::text("No object changes in "), subject, Span::text(".")],
         (false, false) if changes_only_layout(edits, context) => {
             vec![Span::text("Changes only comments or layout, and no rendered object.")]
+        }
+        (false, false) if only_moves_files(edits, context) => {
+            vec![Span::text("Only moves files, and changes no rendered object.")]
         }
         (false, false) => vec![Span::text("No rendered object shows what the edits do.")],
     }

@@ -60,7 +60,7 @@ use self::plan_changes::PlanChanges;
 pub(crate) use self::plan_status::PlanStatus;
 pub(crate) use self::rows::Row;
 pub use self::undeployed::is_workflow;
-pub use self::unread::{fails_without_download, is_only_unset_variables};
+pub use self::unread::{fails_without_download, further_definitions, is_only_unset_variables};
 use crate::span::{Line, Span, comma_list};
 use crate::text_diff::{DiffLine, FileDiff};
 use crate::{Detail, Page};

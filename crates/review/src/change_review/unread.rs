@@ -119,7 +119,7 @@ pub(super) fn lines(
 
 /// The edited plain files that define an object which another edited file has too, each with that object.
 /// A plan has only one definition as the object, and the others as the content of their files.
-pub(super) fn further_definitions(effect: &Effect) -> Vec<(String, &ResourceId)> {
+pub fn further_definitions(effect: &Effect) -> Vec<(String, &ResourceId)> {
     let objects = effect.changes.iter().map(|change| &change.id);
     let by_name: HashMap<_, _> =
         group_by(objects.map(|id| ([id.kind.as_str(), &id.name], id))).into_iter().collect();

@@ -90,6 +90,9 @@ const UNKNOWN_DELETION_RULES: [&str; 4] =
 /// The rule for a change in which nothing shows harm, and nothing rules it out.
 pub(crate) const UNCONFIRMED_RULE: &str = "plan.unconfirmed";
 
+/// The rule for a resource that leaves its stack, and is not deleted.
+pub const RETAINED_RULE: &str = "stack.retained";
+
 /// The rule for a masked value that decides something.
 pub const HIDDEN_RULE: &str = "hidden.value";
 

@@ -8,6 +8,7 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Certainty, Class, Flag, Step};
 use countersign_manifest::document::stack::{Export, Said};
 use countersign_manifest::template::diff::STACK_TYPE;
+use countersign_risk::objects::assessment::RETAINED_RULE;
 use countersign_risk::objects::class::rule_context::Findings;
 use countersign_risk::objects::object_fields::text;
 use countersign_risk::rules::Evaluation;
@@ -170,7 +171,7 @@ fn check_removal(context: &StackRuleContext<'_>, out: &mut Findings) {
     match remnant_on_removal(context) {
         Remnant::All => {
             let says = "leaves the stack and stays, in nobody's care";
-            out.add(Class::Mutating, Certainty::Certain, "stack.retained", says);
+            out.add(Class::Mutating, Certainty::Certain, RETAINED_RULE, says);
             return out.flags(&[Flag::Irreversible]);
         }
         Remnant::Snapshot => {

@@ -66,8 +66,12 @@ pub(in crate::gitops) fn build(
                     Failure::in_files(format!("the variables in {name} cannot be substituted"))
                         .because("write `$$` for each `$` that is not meant for Flux")
                 };
-                object.value =
-                    parse(&name, variables.expand(&text).ok_or_else(invalid)?.as_bytes())?;
+                let filled = variables.expand(&text).ok_or_else(invalid)?;
+                object.value = parse(&name, filled.as_bytes()).map_err(|failure| {
+                    let detail =
+                        format!("once it is built and has its variables, {}", failure.detail);
+                    failure.because(detail)
+                })?;
             }
         }
         set_common_metadata(&mut objects, common);
