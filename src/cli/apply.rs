@@ -176,7 +176,7 @@ fn report_outcome(
     }
     if applied.is_stale {
         return Err(fault.hint(format!(
-            "the rest of the plan no longer fits the target: give it up with `countersign apply {plan} --abandon --reason …`, and plan again. `{resume}` helps only once the target is put back"
+            "the rest of the plan no longer fits the target: give it up with `countersign apply {plan} --abandon --reason …`, and plan again. `countersign apply {plan} {resume}` helps only once the target is put back"
         )));
     }
     Err(fault.hint(format!("fix the cause, then `countersign apply {plan} {resume}`, or give up with `--abandon --reason …` and plan again")))

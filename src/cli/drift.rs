@@ -49,7 +49,7 @@ pub(super) fn run(
     };
     if !session.json() && !args.plan && targets.iter().any(needs_advice) {
         session.note("To restore what was applied, run `countersign drift --plan`. To keep a change, plan and apply it.");
-        session.note("If it was pushed past the check: on a new branch, run `countersign plan --base COMMIT` with the commit before that push, and merge the plan with its approvals.");
+        session.note("If it was pushed past the check, revert it in a pull request. Or keep it: on a new branch, run `countersign plan --base COMMIT` with the commit before that push, and merge the plan with its approvals.");
     }
     unapplied.iter().for_each(|plan| session.warn(&plan.to_string()));
     Ok(match state {

@@ -56,7 +56,7 @@ pub(crate) struct Edit {
 /// Why an edit does not fit its file.
 #[derive(Debug, PartialEq, Eq, Error)]
 pub(crate) enum Misfit {
-    #[error("`old` is not in the file; copy it exactly, with its indentation")]
+    #[error("`old` is not in the file; copy it exactly, in whole words and with its indentation")]
     Absent,
     #[error("`old` is in the file several times ({0}); add the lines around it")]
     Ambiguous(String),

@@ -180,3 +180,15 @@ fn a_model_turns_a_chat_answer_into_edits_and_words_alone_are_no_result() {
     assert!(last_message(&requests[1]).contains("only words"), "{}", requests[1]);
     assert!(shop.text("shop/manifests/web.yaml").contains("replicas: 5"));
 }
+
+#[test]
+fn planning_exact_edits_again_takes_no_other_edit_in_their_place() {
+    let shop = project("folder");
+    let document = edits(&[(WEB, "replicas: 3", "replicas: 4")]).to_string();
+    plan(&shop, &document, &["--name", "more"]).exits(0);
+    let planned = shop.text("shop/plans/more/plan.json");
+    let flags = "shop/manifests/flags.yaml";
+    shop.write(flags, shop.text(flags).replace("west", "east"));
+    shop.run(&["plan", "--again", "plans/more"]).exits(1).says(&["plan -f FILE --name more"]);
+    assert_eq!(shop.text("shop/plans/more/plan.json"), planned);
+}

@@ -135,6 +135,7 @@ fn a_second_definition_in_a_plain_directory_is_said_to_be_text() {
     assert!(text.contains("Read only as text: app/west/web.yaml, which has another"), "{text}");
     assert!(text.contains("web:2.0") && text.contains("Policies pass on what was read."), "{text}");
     team.says("cs -q diff --fail-on outage", 1, "could not be rendered");
+    team.says("git commit -qam both; cs -q diff --history 1", 0, "100 % had an unknown effect");
 }
 
 #[test]

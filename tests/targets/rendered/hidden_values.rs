@@ -180,6 +180,16 @@ fn a_secret_inside_another_object_or_in_values_is_hidden_in_a_comment() {
 }
 
 #[test]
+fn a_copy_of_the_password_in_a_value_of_an_inner_secret_is_hidden_too() {
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
+    let values = "login: CANARY9pwXy\nextraObjects:\n- kind: Secret\n  metadata: {name: a}\n  \
+        stringData: {url: 'postgres://shop:CANARY9pwXy@db/shop'}\n";
+    team.write("other/values.yaml", values);
+    let text = team.ok(&with_programs("git add .; cs -q diff -o markdown"));
+    assert!(text.contains("login: ") && !text.contains("CANARY"), "{text}");
+}
+
+#[test]
 fn a_rendered_secret_names_only_the_keys_that_differ() {
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: login, namespace: shop}
 stringData:\n  first: CANARY-one\n  second: CANARY-two\n";

@@ -154,7 +154,7 @@ impl RequestError {
             }
             Self::File(_) | Self::NotSigned(_) => "",
             Self::NotRegularFile { .. } | Self::NotUtf8(_) => {
-                "revert that change, or add the path to `exempt` in `[requests]`"
+                "revert that change, or add the path to `exempt` in `[requests]`; then no edit of that file needs an approval"
             }
             Self::Secrets { .. } => {
                 "encrypt the value (SealedSecret, sops), or let a controller fetch it"

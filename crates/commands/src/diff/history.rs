@@ -9,7 +9,7 @@ use countersign_project::config::Exclude;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::{BranchStep, ObjectId};
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::{ChangeContext, ChangeReview, Lead};
+use countersign_review::{ChangeContext, ChangeReview, Lead, further_definitions};
 
 use super::range::short_id;
 use super::{Checkout, Diff, Draft, Range, Rules, TreeComparer, image_tags};
@@ -75,8 +75,12 @@ impl CommitVerdict {
             ..ChangeContext::default()
         };
         let is_unknown = |draft: &Draft| draft.plan.document().effect.has_flag(Flag::EffectUnknown);
-        let is_complete =
-            diff.modules.is_empty() && diff.failures.is_empty() && diff.not_understood().is_empty();
+        let has_second_definition =
+            |draft: &Draft| !further_definitions(&draft.plan.document().effect).is_empty();
+        let is_complete = !diff.drafts.iter().any(has_second_definition)
+            && diff.modules.is_empty()
+            && diff.failures.is_empty()
+            && diff.not_understood().is_empty();
         let is_covered = |draft: &Draft| {
             !draft.is_denied()
                 && draft.verdict.require_approval.is_empty()

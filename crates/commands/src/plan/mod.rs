@@ -106,11 +106,15 @@ pub fn resolve_request(
         .as_ref()
         .map(|(asked, _)| replan::derived_request(asked, args, planning.sides(), session));
     let mut edits = edits.transpose()?.flatten();
-    if let Some(request) = &mut edits
+    if let (Some(request), Some((asked, _))) = (&mut edits, &again)
         && matches!(request.source, PlanSource::Edits)
-        && request.base.is_none()
     {
-        request.base = replan::base_of_committed_edits(trusted, session)?;
+        if request.base.is_none() {
+            request.base = replan::base_of_committed_edits(trusted, session)?;
+        }
+        if asked.tracking.release.is_none() {
+            replan::ensure_files_are_edited(asked, request.base.as_deref(), session)?;
+        }
     }
     if edits.is_none()
         && again.as_ref().is_some_and(|(asked, _)| {

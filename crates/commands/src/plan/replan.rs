@@ -90,6 +90,29 @@ pub(super) fn base_of_committed_edits(
     Ok(protected_tip(&tree)?.map(|tip| tip.as_str().to_owned()))
 }
 
+/// Fails if a plan of edited files is about none of the files that are edited since `base`. It was then made
+/// from an input, which it does not keep, and other edits must not take its place.
+pub(super) fn ensure_files_are_edited(
+    asked: &Proposal,
+    base: Option<&str>,
+    session: &Session<'_>,
+) -> Result<(), WorkflowError> {
+    let Some((_, body)) = asked.edit() else { return Ok(()) };
+    let sources = asked.sources.iter().map(|source| &source.path);
+    let planned = Vec::from_iter(sources.chain(body.files.keys()));
+    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+    let files = checkout::snapshot(&tree, session)?;
+    let edited = tree.repository().differences(&tree.base(base)?, &files)?;
+    let is_edited = |path: &&String| edited.iter().any(|one| Path::new(&one.path).ends_with(path));
+    if planned.is_empty() || planned.iter().any(is_edited) {
+        return Ok(());
+    }
+    let name = &asked.name;
+    Err(WorkflowError::new(Code::Error, format!("no file of plans/{name} is edited in this checkout"))
+        .hint(format!("if it was made from a diff or from exact edits, plan those again: `countersign plan -f FILE --name {name}`"))
+        .hint("otherwise edit the files, and run `countersign plan`"))
+}
+
 /// Reads the proposal of the plan at `typed`. The rest is ignored, so the plan does not have to
 /// pass this version's verification.
 pub(crate) fn read_proposal(

@@ -140,7 +140,8 @@ impl<'a> Field<'a> {
     }
 
     /// Whether this is a value of a Secret inside another object, as in the `extraObjects` of a chart.
-    fn is_in_inner_secret(&self) -> bool {
+    /// It also holds words such as `git`, whose copies must stay visible.
+    fn declares_secret(&self, text: &str) -> bool {
         let Some(Self { step: Step::Member(object, key), parent: Some(place), .. }) = self.parent
         else {
             return false;
@@ -149,6 +150,7 @@ impl<'a> Field<'a> {
             && place.parent.is_some()
             && object.contains_key("metadata")
             && object.get("kind").is_some_and(|kind| kind == "Secret")
+            && values::is_distinctive(text)
     }
 
     /// The password in an argument of a program such as `mysql`.
@@ -203,9 +205,17 @@ impl<'a> Detector<'a> {
         if self.is_exempt(field) {
             return Vec::new();
         }
-        // A Secret also holds words such as `git`, whose copies must stay visible.
-        let is_declared = field.is_in_inner_secret() && values::is_distinctive(text);
+        let is_declared = field.declares_secret(text);
         let sensitivity = if is_declared { Sensitivity::Certain } else { self.sensitivity(field) };
+        self.find_as(sensitivity, field, text)
+    }
+
+    fn find_as(
+        &self,
+        sensitivity: Sensitivity,
+        field: &Field<'_>,
+        text: &str,
+    ) -> Vec<Range<usize>> {
         let named = secret_part(sensitivity, field.name, text);
         match named.or_else(|| field.password_argument(text)) {
             Some(secret) => vec![range_of(text, secret)],
@@ -227,7 +237,13 @@ impl<'a> Detector<'a> {
     ) {
         root.for_each_scalar(value, &mut |field, value| {
             let Some(text) = value.as_str() else { return };
-            let found = self.find(field, text).into_iter().filter_map(|range| text.get(range));
+            let mut ranges = self.find(field, text);
+            // A part of such a value, as the password of a URL, may have copies of its own.
+            if !ranges.is_empty() && field.declares_secret(text) {
+                ranges.extend(self.find_as(self.sensitivity(field), field, text));
+                ranges.dedup();
+            }
+            let found = ranges.into_iter().filter_map(|range| text.get(range));
             found.for_each(|secret| see(field, secret));
         });
     }

@@ -68,23 +68,24 @@ pub(super) fn add_conditions(plans: &mut [PlanChanges<'_>], context: ChangeConte
 
 /// Without a project, the target that adds an object may be in the cluster that has it from another one.
 pub(super) fn doubt_creations(plans: &mut [PlanChanges<'_>], context: ChangeContext<'_>) {
-    let mut leaving = BTreeMap::new();
+    let mut leaving = BTreeMap::<_, BTreeSet<_>>::new();
     for plan in plans.iter().filter(|_| context.environments_are_guessed) {
         let proposal = &plan.page.plan.proposal;
         let gone = plan
             .objects
             .iter()
             .filter(|object| matches!(object.description.verb, Verb::Delete | Verb::Leave));
-        let keys = gone.map(|object| (&proposal.environment, content(&object.change.before)));
-        leaving.extend(keys.map(|key| (key, &proposal.target)));
+        for key in gone.map(|object| (&proposal.environment, content(&object.change.before))) {
+            leaving.entry(key).or_default().insert(&proposal.target);
+        }
     }
     for plan in plans.iter_mut().filter(|_| !leaving.is_empty()) {
         let proposal = &plan.page.plan.proposal;
         for object in
             plan.objects.iter_mut().filter(|object| object.description.verb == Verb::Create)
         {
-            let old_target = leaving.get(&(&proposal.environment, content(&object.change.after)));
-            if old_target.is_some_and(|target| **target != proposal.target) {
+            let old_targets = leaving.get(&(&proposal.environment, content(&object.change.after)));
+            if old_targets.into_iter().flatten().any(|target| **target != proposal.target) {
                 let doubt = "it only moves, if the target that it leaves is the same cluster";
                 object.description.effects.push(vec![Span::text(doubt)]);
                 object.is_conditional = true;

@@ -146,7 +146,11 @@ fn only_moves_files(edits: &[Edit], context: ChangeContext<'_>) -> bool {
         let contents = edits.iter().filter_map(|edit| edit.content.as_ref());
         BTreeSet::from_iter(contents.filter(|one| one.is_new == is_new).map(|one| one.digest))
     });
-    !old.is_empty() && old == new && old.len() * 2 == edits.len() && are_all_sources(edits, context)
+    context.undeployed_edits.is_empty()
+        && !old.is_empty()
+        && old == new
+        && old.len() * 2 == edits.len()
+        && are_all_sources(edits, context)
 }
 
 fn are_all_sources(edits: &[Edit], context: ChangeContext<'_>) -> bool {

@@ -44,7 +44,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
 fn alerts(object: &Value) -> Vec<Alert<'_>> {
     let mut found = Vec::new();
     for group in list(object, "/spec/groups") {
-        for rule in list(group, "/rules").iter().filter(|rule| rule.get("alert").is_some()) {
+        for rule in list(group, "/rules").iter().filter(|rule| !text(rule, "/alert").is_empty()) {
             let condition =
                 json!([group.get("labels"), rule.get("expr"), rule.get("for"), rule.get("labels")]);
             found.push(Alert { name: text(rule, "/alert"), condition: condition.to_string() });

@@ -228,7 +228,8 @@ impl<'a> Namespace<'a> {
         let selected = selected.filter(|one| label_selector::matches(selector, labels(one.pod())));
         let pods: i64 = selected.clone().map(|one| self.least_pods(*one)).sum();
         let [least, most] = ["/spec/minAvailable", "/spec/maxUnavailable"].map(|at| {
-            budget.value.pointer(at).map(|one| resolve_int_or_percent(Some(one), "0", pods, true))
+            let limit = budget.value.pointer(at).filter(|limit| !limit.is_null());
+            limit.map(|one| resolve_int_or_percent(Some(one), "0", pods, true))
         });
         let has_no_limit = least.is_none() && most.is_none();
         if pods > 0 && (has_no_limit || least.is_some_and(|least| least >= pods) || most == Some(0))
