@@ -397,3 +397,17 @@ fn the_headline_counts_all_workloads_that_stop() {
     let text = review(&team, "sed -i 's/replicas: ./replicas: 0/' app/*");
     assert!(text.starts_with("OUTAGE: scales Deployment shop/db and 1 more to 0."), "{text}");
 }
+
+#[test]
+fn a_variable_that_one_cluster_lacks_is_told_with_that_cluster() {
+    let root = |name| {
+        FLUX.replace("spec: {", &format!("spec: {{postBuild: {{substitute: {{{name}: a}}}}, "))
+    };
+    let team = without_project(&[
+        ("clusters/dev/app.yaml", &root("SIZE")),
+        ("clusters/prod/app.yaml", &root("OTHER")),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let text = team.ok(&with_programs("sed -i 's/one/\"x${SIZE}\"/' app/a.yaml; cs -q diff"));
+    assert!(text.contains("/app in prod: the variable SIZE is not set"), "{text}");
+}

@@ -492,17 +492,3 @@ fn a_host_that_moves_into_the_values_of_a_missing_chart_may_still_be_served() {
         assert_eq!(text.contains("now serves its hosts"), is_possible, "{text}");
     }
 }
-
-#[test]
-fn a_variable_that_one_cluster_lacks_is_told_with_that_cluster() {
-    let root = |name| {
-        FLUX.replace("spec: {", &format!("spec: {{postBuild: {{substitute: {{{name}: a}}}}, "))
-    };
-    let team = without_project(&[
-        ("clusters/dev/app.yaml", &root("SIZE")),
-        ("clusters/prod/app.yaml", &root("OTHER")),
-        ("app/a.yaml", &config_map("a")),
-    ]);
-    let text = team.ok(&with_programs("sed -i 's/one/\"x${SIZE}\"/' app/a.yaml; cs -q diff"));
-    assert!(text.contains("/app in prod: the variable SIZE is not set"), "{text}");
-}
