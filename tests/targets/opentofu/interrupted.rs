@@ -210,7 +210,13 @@ fn after_a_signal_in_a_provisioner_resume_tells_what_was_written_and_a_way_on() 
         let (world, plan, child) = in_provisioner(&StateServer::start(), uses_terragrunt);
         kill_process(Pid::from_child(&child), Signal::TERM).unwrap();
         world.shop.waited(&["apply"], child).exits(21);
-        let parts = ["terraform_data.run", "tainted", "Written: shelf_file.one", "give it up with"];
+        let parts = [
+            "terraform_data.run",
+            "tainted",
+            "Written: shelf_file.one",
+            "give it up with",
+            "--abandon",
+        ];
         world.apply(&plan, &["--resume"]).exits(21).says(&parts);
         world.apply(&plan, &["--abandon", "--reason", "tainted"]).exits(0);
         assert_eq!(world.change(&world.planned(), "terraform_data.run")["actions"][0], "delete");

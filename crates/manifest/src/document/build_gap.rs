@@ -127,18 +127,21 @@ impl<'r> BuildGap<'r> {
 
     /// The reasons beside missing downloads that none of the `notes` of a build tells with its details.
     pub fn reasons_beyond(&self, notes: &[String]) -> Vec<&'r str> {
-        let is_told = |reason: &&str| notes.iter().any(|note| self.tells(note, reason));
+        let is_told = |reason: &&str| {
+            let start = self.start_of_note(reason);
+            notes.iter().any(|note| note.starts_with(&start))
+        };
         let reasons = self.reason.split("; ");
         reasons.filter(|reason| !is_told(reason) && missing_download(reason).is_none()).collect()
     }
 
     /// Whether a note of a build gives the details of one of its reasons.
     pub fn has_note(&self, note: &str) -> bool {
-        self.reason.split("; ").any(|reason| self.tells(note, reason))
+        self.reason.split("; ").any(|reason| note.starts_with(&self.start_of_note(reason)))
     }
 
-    fn tells(&self, note: &str, reason: &str) -> bool {
-        note.starts_with(&format!("{}: {reason}: ", self.application))
+    fn start_of_note(&self, reason: &str) -> String {
+        format!("{}: {reason}: ", self.application)
     }
 
     /// Whether each of its reasons has this cause.
