@@ -106,7 +106,7 @@ fn finish(project: &Project, stack: &str) {
 
 /// Kills applies at each request in turn, and goes on. Gives how many were reached.
 fn each(done: Done, reaches: bool) -> usize {
-    let project = Project::shared();
+    let project = Project::shared(6);
     let proxy = project.proxied();
     for number in 1..=MOST {
         let stack = format!("shop-{number}");

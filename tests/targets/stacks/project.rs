@@ -76,8 +76,9 @@ impl Project {
         project
     }
 
-    /// The same, with its ledger in a bucket, where other machines find it too.
-    pub(super) fn shared() -> Self {
+    /// The same, with its ledger in a bucket, where other machines find it too. The emulator has a
+    /// sixth of the lease to answer each request, so a test with a short one must expect timeouts.
+    pub(super) fn shared(lease_seconds: u64) -> Self {
         let project = Self::new();
         project.shop.keeps_its_ledger_in(&format!(
             "kind = \"object-store\"\nurl = \"{}\"\nregion = \"us-east-1\"\nendpoint = \"{}\"",
@@ -87,7 +88,9 @@ impl Project {
         project.shop.run(&["ledger", "create"]).exits(0);
         // Only now: the emulator is slow to answer its first requests.
         let kind = "kind = \"object-store\"";
-        project.configure(kind, &format!("{kind}\nlease-seconds = 6\ntimeout-seconds = 3"));
+        let durations =
+            format!("lease-seconds = {lease_seconds}\ntimeout-seconds = {}", lease_seconds / 2);
+        project.configure(kind, &format!("{kind}\n{durations}"));
         project
     }
 

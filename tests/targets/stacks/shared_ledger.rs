@@ -26,7 +26,7 @@ fn on(project: &Project, machine: &str, more: &[&str]) -> Run {
 
 #[test]
 fn a_fresh_runner_ends_what_a_dead_one_began_and_applies_nothing_twice() {
-    let project = Project::shared();
+    let project = Project::shared(60);
     project.approved(STACK, &[]);
 
     let executes = |request: &crate::support::http::Request| {
@@ -36,13 +36,14 @@ fn a_fresh_runner_ends_what_a_dead_one_began_and_applies_nothing_twice() {
     proxy.add(Rule::each(Fault::StallAfter).filter(executes).times(1));
     let mut child = project.applying(STACK);
     while project.account.status(STACK) != "CREATE_COMPLETE" {
-        assert!(child.try_wait().unwrap().is_none(), "it waits for its answer");
+        if child.try_wait().unwrap().is_some() {
+            panic!("it did not wait for its answer: {:#?}", project.shop.waited(&APPLY, child));
+        }
         std::thread::sleep(Duration::from_millis(20));
     }
     child.kill().unwrap();
     child.wait().unwrap();
     proxy.heal();
-    std::thread::sleep(Duration::from_secs(5));
 
     let ended = on(&project, "another", &[]).exits(0);
     assert!(ended.stdout.contains("output  Orders = "), "{ended:#?}");
