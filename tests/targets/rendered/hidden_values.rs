@@ -170,7 +170,13 @@ fn a_secret_inside_another_object_or_in_values_is_hidden_in_a_comment() {
         "apiVersion: bots.example/v1\nkind: Bot\nmetadata: {{name: a, namespace: shop}}\nspec: {{manifest: {secret}}}\n"
     );
     let values = format!("extraObjects: [{secret}]\n");
-    for (path, content) in [("app/bot.yaml", holder), ("other/values.yaml", values)] {
+    let in_string = |text: &str| text.replace(secret, &format!("'{secret}'"));
+    for (path, content) in [
+        ("app/bot.yaml", in_string(&holder)),
+        ("app/bot.yaml", holder),
+        ("other/values.yaml", in_string(&values)),
+        ("other/values.yaml", values),
+    ] {
         let team = without_project(&[("cluster/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
         team.write(path, &content);
         let text = team.ok(&with_programs("git add .; cs -q diff -o markdown"));

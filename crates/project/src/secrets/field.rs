@@ -10,7 +10,7 @@ use super::assignments::secret_part;
 use super::names::{self, Sensitivity};
 use super::rules::{PasswordOption, RULES};
 use super::text::{self, Genre, range_of};
-use super::values;
+use super::{embedded, values};
 
 /// How many items before an argument are searched for the name of its program.
 const MAX_ARGUMENTS: usize = 32;
@@ -139,17 +139,21 @@ impl<'a> Field<'a> {
         }
     }
 
+    /// The object of which this is a secret value, if it is a Secret.
+    pub(super) fn secret_around(&self) -> Option<&'a Field<'a>> {
+        let Self { step: Step::Member(object, key), parent: place, .. } = self.parent? else {
+            return None;
+        };
+        let is_secret = SECRET_DATA_FIELDS.contains(key)
+            && object.contains_key("metadata")
+            && object.get("kind").is_some_and(|kind| kind == "Secret");
+        place.filter(|_| is_secret)
+    }
+
     /// Whether this is a value of a Secret inside another object, as in the `extraObjects` of a chart.
     /// It also holds words such as `git`, whose copies must stay visible.
     fn declares_secret(&self, text: &str) -> bool {
-        let Some(Self { step: Step::Member(object, key), parent: Some(place), .. }) = self.parent
-        else {
-            return false;
-        };
-        SECRET_DATA_FIELDS.contains(key)
-            && place.parent.is_some()
-            && object.contains_key("metadata")
-            && object.get("kind").is_some_and(|kind| kind == "Secret")
+        self.secret_around().is_some_and(|secret| secret.parent.is_some())
             && values::is_distinctive(text)
     }
 
@@ -219,7 +223,11 @@ impl<'a> Detector<'a> {
         let named = secret_part(sensitivity, field.name, text);
         match named.or_else(|| field.password_argument(text)) {
             Some(secret) => vec![range_of(text, secret)],
-            None => text::find(text, Genre::Data, self.not_secret),
+            None => {
+                let mut ranges = text::find(text, Genre::Data, self.not_secret);
+                ranges.extend(embedded::find(text));
+                text::merge(text, ranges)
+            }
         }
     }
 

@@ -6,6 +6,7 @@
 mod assignments;
 pub mod declared;
 mod directives;
+mod embedded;
 mod escapes;
 mod field;
 mod hcl_literals;

@@ -1,0 +1,101 @@
+//! Finds the values of a Secret whose manifest is written inside a string, as in the `values` of an
+//! Application or the templates of `extraDeploy`.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use countersign_core::document::ids::Pointer;
+use countersign_manifest::Limits;
+use countersign_manifest::read::{self, Document};
+
+use super::{Field, values};
+
+/// How often a string may be inside a string. Each level is parsed again.
+const MAX_DEPTH: usize = 3;
+
+/// The byte ranges of those values, and of their copies in the text.
+pub(super) fn find(text: &str) -> Vec<Range<usize>> {
+    let mut lines = BTreeSet::new();
+    collect_lines(text, MAX_DEPTH, &mut lines);
+    let copies = lines.iter().flat_map(|line| text.match_indices(line.as_str()));
+    copies.map(|(start, line)| start..start + line.len()).collect()
+}
+
+fn collect_lines(text: &str, depth: usize, lines: &mut BTreeSet<String>) {
+    if depth == 0 || !text.contains("Secret") || !text.contains("kind") {
+        return;
+    }
+    let plain = blank_template_actions(text);
+    for document in read::documents(&plain, &Limits::default()).unwrap_or_default() {
+        Field::ROOT.for_each_scalar(&document.value, &mut |field, value| {
+            if field.secret_around().is_none() {
+                return collect_lines(value.as_str().unwrap_or_default(), depth - 1, lines);
+            }
+            // A value with escapes is written in another way than it is parsed.
+            let written = written_text(&plain, &document, field).unwrap_or_default();
+            let found = written.lines().map(|line| line.trim().trim_matches(['"', '\'']));
+            lines.extend(found.filter(|line| values::is_distinctive(line)).map(str::to_owned));
+        });
+    }
+}
+
+fn written_text<'t>(text: &'t str, document: &Document, field: &Field<'_>) -> Option<&'t str> {
+    let pointer: Pointer = field.pointer().parse().ok()?;
+    let mut node = &document.node;
+    for segment in pointer.segments() {
+        node = node.child(&segment)?.0;
+    }
+    text.get(node.span.clone())
+}
+
+/// Puts spaces in place of each `{{ … }}`, so that most templates parse. JSON has no such pair of
+/// opening braces.
+fn blank_template_actions(text: &str) -> String {
+    let mut plain = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once("{{")
+        && let Some((action, behind)) = after.split_once("}}")
+    {
+        plain.push_str(before);
+        plain.push_str(&" ".repeat(action.len() + "{{}}".len()));
+        rest = behind;
+    }
+    plain + rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::secrets::text;
+
+    fn masked(source: &str) -> String {
+        text::replace(source, text::merge(source, find(source)), |_| "*".to_owned())
+    }
+
+    #[test]
+    fn the_values_of_a_secret_in_a_string_are_found() {
+        for source in [
+            "kind: Secret\nmetadata: {name: a}\nstringData:\n  a: HIDE\n  type: git\n",
+            "kind: Secret\nmetadata: {name: a}\nstringData:\n  a: |\n    HIDE\n  b: \"HIDE\"\n",
+            r#"{"kind": "Secret", "metadata": {"labels": {}}, "data": {"a": "HIDE"}}"#,
+            "{{- if .on }}\nkind: Secret\nmetadata:\n  name: {{ .name }}-a\ndata:\n  a: HIDE\n  \
+             b: {{ .Values.second | b64enc }}\n{{- end }}\n",
+            "copy: HIDE\nextra:\n- |\n  kind: Secret\n  metadata: {name: a}\n  data: {a: HIDE}\n",
+        ] {
+            let hidden = masked(&source.replace("HIDE", "blue-horse"));
+            assert_eq!(hidden, source.replace("HIDE", "*"));
+        }
+    }
+
+    #[test]
+    fn a_value_with_escapes_is_found_as_it_is_written() {
+        let source = r#"{"kind": "Secret", "metadata": {}, "data": {"a": "blue\u0026horse"}}"#;
+        assert_eq!(masked(source), source.replace(r"blue\u0026horse", "*"));
+    }
+
+    #[test]
+    fn other_objects_stay_visible() {
+        let source = "kind: ConfigMap\nmetadata: {name: Secret}\ndata: {a: blue-horse}\n";
+        assert_eq!(masked(source), source);
+    }
+}
