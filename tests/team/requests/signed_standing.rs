@@ -26,6 +26,20 @@ fn a_replaced_tag_of_an_overlay_needs_nobody() {
 }
 
 #[test]
+fn a_plan_that_only_the_ledger_has_is_found_by_the_name_in_the_log() {
+    let team = shop_with_standing_approval();
+    rewrite_rules(&team, "sed s/web/plain/ base/web.yaml > manifests/plain.yaml");
+    team.ok("sed -i s/:1.0/:1.1/ manifests/plain.yaml; check; land");
+    let log = team.ok("cs log");
+    let name = log.split_whitespace().find(|word| word.starts_with("standing-")).expect(&log);
+    team.says(&format!("cs review plans/{name}"), 0, ":1.1");
+    team.says(&format!("cs log plans/{name}"), 0, "1 receipt");
+    team.says(&format!("branch two; cs plan --undo plans/{name} --edit; git diff"), 0, ":1.0");
+    team.ok(&format!("test ! -e plans/{name}"));
+    team.says("cs review plans/standing-000000000000", 1, "cannot be opened");
+}
+
+#[test]
 fn a_covered_edit_beside_commits_that_cancel_out_gets_the_advice_to_squash() {
     let team = shop_with_standing_approval();
     for file in ["base/web.yaml", "overlay/kustomization.yaml"] {

@@ -1,11 +1,15 @@
 //! Puts plans into the ledger if a standing or emergency approval allows them, and gets them out.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
 use countersign_change::request::is_plan_record;
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::exit_code::Code;
-use countersign_core::document::ids::Digest;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::ClearedPlan;
-use countersign_ledger::{Ledger, MAX_STORED_BYTES, StoredPlan};
+use countersign_ledger::{Ledger, MAX_STORED_BYTES, StoredPlan, StoredReceipt};
 use countersign_project::attestations::{Attestations, changes_naming};
 use countersign_project::files::{self, Mode};
 use countersign_project::workflow_error::WorkflowError;
@@ -14,6 +18,9 @@ use countersign_verify::records::PLAN_FILE;
 
 use crate::plan_files::folder::read_document;
 use crate::{Session, log};
+
+/// How many stored plans are in memory at once.
+const BATCH: usize = 16;
 
 /// Stores a plan before its apply, unless the usual quorum signed it.
 ///
@@ -44,34 +51,91 @@ pub(crate) fn store(
     ledger.store_plan(&stored).map_err(WorkflowError::from)
 }
 
+/// The names under which a ledger keeps the plans of these receipts.
+///
+/// # Errors
+/// The ledger cannot be read.
+pub(crate) fn names_of<'r>(
+    receipts: impl IntoIterator<Item = &'r StoredReceipt>,
+    ledger: &Ledger,
+) -> Result<BTreeMap<Digest, Label>, WorkflowError> {
+    let statements = receipts.into_iter().map(|receipt| &receipt.statement);
+    let plans: BTreeSet<Digest> = statements
+        .filter(|statement| statement.predicate.basis.is_some())
+        .map(|statement| statement.plan)
+        .collect();
+    let mut names = BTreeMap::new();
+    for batch in Vec::from_iter(plans).chunks(BATCH) {
+        names.extend(ledger.stored_plans(batch)?.into_iter().map(|plan| (plan.plan, plan.name)));
+    }
+    Ok(names)
+}
+
+/// The applied plan of this name, from any ledger of the project.
+///
+/// # Errors
+/// A ledger cannot be read.
+pub(crate) fn find_named(
+    name: &str,
+    session: &mut Session<'_>,
+) -> Result<Option<StoredPlan>, WorkflowError> {
+    for ledger in available_ledgers(session)? {
+        for target in ledger.targets()? {
+            let receipts = ledger.receipts(&target)?;
+            let names = names_of(&receipts, &ledger)?;
+            let mut newest_first = receipts.iter().rev().map(|receipt| receipt.statement.plan);
+            let is_named = |plan: &Digest| names.get(plan).is_some_and(|own| own.as_str() == name);
+            if let Some(plan) = newest_first.find(is_named) {
+                return Ok(ledger.stored_plans(&[plan])?.pop().filter(has_files));
+            }
+        }
+    }
+    Ok(None)
+}
+
+fn available_ledgers(session: &mut Session<'_>) -> Result<Vec<Arc<Ledger>>, WorkflowError> {
+    let trusted = session.trusted(false)?;
+    let mut ledgers = Vec::new();
+    for selection in log::all_ledgers(&trusted.config) {
+        ledgers.extend(selection.open_if_available(&trusted, session)?);
+    }
+    Ok(ledgers)
+}
+
+fn has_files(stored: &StoredPlan) -> bool {
+    !stored.file_bytes().is_empty()
+}
+
 /// Writes a stored plan to `plans/`, and returns its folder. Keeps the files that are there.
 ///
 /// # Errors
 /// No ledger has it, or its folder has another plan.
 pub fn restore(plan: Digest, session: &mut Session<'_>) -> Result<String, WorkflowError> {
-    let trusted = session.trusted(false)?;
-    let mut stored = None;
-    for selection in log::all_ledgers(&trusted.config) {
-        if let Some(ledger) = selection.open_if_available(&trusted, session)? {
-            stored = stored.or(ledger.stored_plans(&[plan])?.pop());
+    for ledger in available_ledgers(session)? {
+        if let Some(stored) = ledger.stored_plans(&[plan])?.pop().filter(has_files) {
+            return write_folder(&stored, &session.project()?);
         }
     }
-    let found =
-        stored.map(|one| (one.file_bytes(), one.name)).filter(|(files, _)| !files.is_empty());
-    let Some((mut files, name)) = found else {
-        return Err(WorkflowError::new(Code::Error, format!("no ledger has plan {plan}"))
-            .because("a ledger keeps only the plans of auto-approvals and emergency approvals")
-            .hint("`countersign audit` names the commit that has any other"));
-    };
-    let place = format!("plans/{name}");
-    let project = files::open_folder(&session.project()?)?;
+    Err(WorkflowError::new(Code::Error, format!("no ledger has plan {plan}"))
+        .because("a ledger keeps only the plans of auto-approvals and emergency approvals")
+        .hint("`countersign audit` names the commit that has any other"))
+}
+
+/// Writes a plan to `plans/` in a project, and returns its folder.
+///
+/// # Errors
+/// That folder has another plan, or cannot be written.
+pub(crate) fn write_folder(stored: &StoredPlan, project: &Path) -> Result<String, WorkflowError> {
+    let mut files = stored.file_bytes();
+    let place = format!("plans/{}", stored.name);
+    let project = files::open_folder(project)?;
     let there = read_document(&project.ensure_folder(&place)?, u64::MAX).ok();
     // The ledger keeps every document as plan.json, and a change under its own name too.
     files.retain(|file, bytes| file != PLAN_FILE || !Change::is_meant(bytes));
     for (_, change) in changes_naming(&project.folder(&place)?) {
         files.retain(|_, bytes| bytes.as_slice() != change.bytes());
     }
-    if there.is_some_and(|bytes| Digest::of(&bytes) != plan) {
+    if there.is_some_and(|bytes| Digest::of(&bytes) != stored.plan) {
         return Err(WorkflowError::new(Code::Error, format!("{place} has another plan"))
             .hint("move that directory away first"));
     }

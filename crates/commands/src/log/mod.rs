@@ -2,9 +2,10 @@
 
 mod reasons;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
-use countersign_core::document::ids::Digest;
+use countersign_core::document::ids::{Digest, Label};
 use countersign_core::trust::envelope::Envelope;
 use countersign_core::trust::key::PublicKey;
 use countersign_core::trust::root::TrustRoot;
@@ -18,7 +19,8 @@ use countersign_review::log::{ChainLink, Entry};
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
-use crate::plan_files::folder;
+use crate::ledger::stored_plans;
+use crate::plan_files::restore::open_even_if_recorded;
 use crate::rules::past::Past;
 use reasons::Reasons;
 
@@ -27,6 +29,8 @@ pub struct Log {
     /// Grouped by target, oldest first.
     pub receipts: Vec<LoggedReceipt>,
     past: Past,
+    /// The names of the plans that the ledger keeps. No branch need have them.
+    stored_names: BTreeMap<Digest, Label>,
     /// The plan that the log is filtered by, if any.
     only: Option<Digest>,
 }
@@ -48,8 +52,8 @@ pub fn log(
     session: &mut Session<'_>,
 ) -> Result<Log, WorkflowError> {
     let trusted = session.trusted(false)?;
-    let most = trusted.config.limits.max_plan_bytes;
-    let plan = plan.map(|typed| folder::open(typed, most, session)).transpose()?;
+    let plan = plan.map(|typed| open_even_if_recorded(typed, &trusted, session)).transpose()?;
+    let plan = plan.map(|(folder, _copy)| folder);
     let selection = match &plan {
         Some(plan) => LedgerSelection::for_plan(&plan.bytes),
         None => selection.clone().resolve(&trusted.config)?,
@@ -68,7 +72,8 @@ pub fn log(
             }
         }
     }
-    Ok(Log { receipts, past, only })
+    let stored_names = stored_plans::names_of(receipts.iter().map(|one| &one.receipt), &ledger)?;
+    Ok(Log { receipts, past, stored_names, only })
 }
 
 fn trust_version(receipt: &Receipt) -> u64 {
@@ -129,8 +134,9 @@ impl Log {
             .iter()
             .map(|LoggedReceipt { receipt, link, .. }| {
                 let (plan, receipt) = (receipt.statement.plan, &receipt.statement.predicate);
+                let stored_name = self.stored_names.get(&plan).map(Label::as_str);
                 Entry {
-                    name: reasons.name(&plan),
+                    name: reasons.name(&plan).or(stored_name).unwrap_or_default(),
                     plan,
                     receipt,
                     link: link.clone(),

@@ -118,9 +118,9 @@ impl Reasons {
         }
     }
 
-    /// Name of a plan's folder; empty if it is not known.
-    pub(super) fn name(&self, plan: &Digest) -> &str {
-        self.names.get(plan).map(String::as_str).unwrap_or_default()
+    /// Name of a plan's folder, if anybody has decided about the plan.
+    pub(super) fn name(&self, plan: &Digest) -> Option<&str> {
+        self.names.get(plan).map(String::as_str)
     }
 
     /// Who approved an apply and why, as far as that is known.

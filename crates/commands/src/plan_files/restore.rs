@@ -1,19 +1,21 @@
-//! Opens a plan that only the records branch or the history of the checkout has.
+//! Opens a plan that only the records branch, the history of the checkout or a ledger has.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use countersign_change::request::{RecordSet, RemovedPlan, removed_plans};
+use countersign_gate::request::is_name_of_automatic_plan;
 use countersign_project::files::Scratch;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::records::{PLAN_FILE, PLANS};
 
 use super::folder::{self, PlanFolder};
+use crate::ledger::stored_plans;
 use crate::session::checkout;
 use crate::{Session, history};
 
-/// A plan's folder from Git, which is deleted on drop.
+/// A plan's folder from Git or a ledger, which is deleted on drop.
 pub(crate) struct RestoredPlan {
     pub(crate) path: PathBuf,
     /// Where it would be in the project.
@@ -25,16 +27,19 @@ pub(crate) struct RestoredPlan {
 pub(crate) fn open_even_if_recorded(
     typed: &Path,
     trusted: &Trusted,
-    session: &Session<'_>,
+    session: &mut Session<'_>,
 ) -> Result<(PlanFolder, Option<RestoredPlan>), WorkflowError> {
     let limit = trusted.config.limits.max_plan_bytes;
     let missing = match folder::open(typed, limit, session) {
-        Err(error) if trusted.config.keeps_records_in_refs() => error,
-        opened => return Ok((opened?, None)),
+        Ok(folder) => return Ok((folder, None)),
+        Err(error) => error,
     };
-    let copy = restore_if_removed(typed, session)?.ok_or_else(|| {
-        missing.hint("for the plans of an open pull request, run `countersign status --requests`")
-    })?;
+    let copy = if trusted.config.keeps_records_in_refs() {
+        let hint = "for the plans of an open pull request, run `countersign status --requests`";
+        restore_if_removed(typed, session)?.ok_or_else(|| missing.hint(hint))?
+    } else {
+        restore_from_ledger(typed, session)?.ok_or(missing)?
+    };
     let mut folder = folder::open(&copy.path, limit, session)?;
     // The copy is gone when somebody reads the result.
     folder.raw_path.clone_from(&copy.place);
@@ -42,19 +47,46 @@ pub(crate) fn open_even_if_recorded(
     Ok((folder, Some(copy)))
 }
 
-/// Copies the plan at `typed` out of Git; `None` if it is in the work tree, or never was.
+/// Copies the plan at `typed` out of Git or a ledger; `None` if it is in the work tree, or never was.
 pub(crate) fn restore_if_removed(
+    typed: &Path,
+    session: &mut Session<'_>,
+) -> Result<Option<RestoredPlan>, WorkflowError> {
+    match restore_from_git(typed, session)? {
+        Some(copy) => Ok(Some(copy)),
+        None => restore_from_ledger(typed, session),
+    }
+}
+
+/// The name in a path such as `plans/NAME`, if the work tree lacks that folder.
+fn name_if_missing(typed: &Path, session: &Session<'_>) -> Option<String> {
+    let path = session.path(typed);
+    let folder = if path.ends_with(PLAN_FILE) { path.parent()? } else { &path };
+    if folder.exists() || !folder.parent()?.ends_with(PLANS) {
+        return None;
+    }
+    Some(folder.file_name()?.to_string_lossy().into_owned())
+}
+
+fn restore_from_ledger(
+    typed: &Path,
+    session: &mut Session<'_>,
+) -> Result<Option<RestoredPlan>, WorkflowError> {
+    let name = name_if_missing(typed, session).filter(|name| is_name_of_automatic_plan(name));
+    let Some(name) = name else { return Ok(None) };
+    let Some(stored) = stored_plans::find_named(&name, session)? else { return Ok(None) };
+    let files = checkout::temp_folder("base", session)?;
+    let place = stored_plans::write_folder(&stored, files.path())?;
+    Ok(Some(RestoredPlan { path: files.path().join(&place), place, _files: files }))
+}
+
+fn restore_from_git(
     typed: &Path,
     session: &Session<'_>,
 ) -> Result<Option<RestoredPlan>, WorkflowError> {
-    let path = session.path(typed);
-    let folder = if path.ends_with(PLAN_FILE) { path.parent().unwrap_or(&path) } else { &path };
-    if folder.exists() || !folder.parent().is_some_and(|parent| parent.ends_with(PLANS)) {
-        return Ok(None);
-    }
+    let Some(name) = name_if_missing(typed, session) else { return Ok(None) };
     let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else { return Ok(None) };
     let Some(head) = tree.repository().head()? else { return Ok(None) };
-    let name = folder.file_name().unwrap_or_default().to_string_lossy();
     let mut removed = removed_plans(&tree, &head)?;
     // Pulling the protected branch does not bring the records branch along.
     if removed.iter().all(|plan| plan.name != name) && history::fetch_if_used(&tree, &head).is_ok()

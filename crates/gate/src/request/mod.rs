@@ -40,6 +40,6 @@ pub use judge::{Findings, Judgement, Mergeable, Objection, Occasion, OfferedPlan
 pub use kept::{KeptChange, find_kept_change};
 pub use proof::whole_paths;
 pub use pull_request::Request;
-pub use standing::{NotStanding, proposed as proposed_standing};
+pub use standing::{NotStanding, is_name_of_automatic_plan, proposed as proposed_standing};
 pub use stop::{added_rejections, changed_standing};
 pub use surroundings::Surroundings;

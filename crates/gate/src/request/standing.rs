@@ -30,6 +30,15 @@ use crate::{
     OfflineChecks, PastInputs, Refusal, Submission, VerifyInputs, verify_offline, verify_past,
 };
 
+/// The names of the plans that the check makes itself begin with one of these.
+const UNSIGNED_PREFIX: &str = "merge-";
+const STANDING_PREFIX: &str = "standing-";
+
+/// Whether a plan of this name may have been made by the check, so that only a ledger has it.
+pub fn is_name_of_automatic_plan(name: &str) -> bool {
+    name.starts_with(UNSIGNED_PREFIX) || name.starts_with(STANDING_PREFIX)
+}
+
 /// Whether the ledgers of the targets have a say.
 #[derive(Clone, Copy)]
 pub(super) enum Ledgers {
@@ -398,8 +407,8 @@ impl Unplanned<'_> {
         let names = ProposalMetadata {
             project: self.inputs.trusted.config.name.clone(),
             name: format!(
-                "{}-{:.12}",
-                if self.has_sign_from() { "merge" } else { "standing" },
+                "{}{:.12}",
+                if self.has_sign_from() { UNSIGNED_PREFIX } else { STANDING_PREFIX },
                 id.as_str()
             )
             .parse()
