@@ -325,3 +325,11 @@ pub(crate) fn sources(application: &Value) -> impl Iterator<Item = &Value> {
 pub(crate) fn has_unknown_replicas(workload: &Value) -> bool {
     at(workload, "/spec/replicas").is_some_and(Value::is_string)
 }
+
+/// Such a budget expects no pods, and so allows no eviction. Source: `getExpectedPodCount` in Kubernetes.
+pub(crate) fn is_budget_without_limit(budget: &Value) -> bool {
+    let limits = ["minAvailable", "maxUnavailable"];
+    budget
+        .get("spec")
+        .is_some_and(|spec| limits.iter().all(|name| spec.get(name).is_none_or(Value::is_null)))
+}

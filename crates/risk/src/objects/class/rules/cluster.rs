@@ -12,7 +12,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::{list, members, text};
+use crate::objects::object_fields::{is_budget_without_limit, list, members, text};
 use crate::rules::{cause, quote};
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -148,14 +148,6 @@ fn limits_more_pods(context: &RuleContext<'_>) -> bool {
         && old.zip(new).is_some_and(|(old, new)| new.is_object() && selector_covers(new, old))
 }
 
-/// Such a budget expects no pods, and so allows no eviction. Source: `getExpectedPodCount` in Kubernetes.
-fn has_no_limit(budget: &Value) -> bool {
-    let limits = ["minAvailable", "maxUnavailable"];
-    budget
-        .get("spec")
-        .is_some_and(|spec| limits.iter().all(|name| spec.get(name).is_none_or(Value::is_null)))
-}
-
 fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
     let mut bounds = LimitChanges::default();
     for (name, upper) in [("minAvailable", false), ("maxUnavailable", true)] {
@@ -165,9 +157,10 @@ fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
     let value = |budget: &Value, name| quote::scalar(budget.get("spec")?.get(name)?);
     let allows_all = matches!(value(context.after(), "minAvailable").as_deref(), Some("0" | "0%"))
         || value(context.after(), "maxUnavailable").as_deref() == Some("100%");
-    if has_no_limit(context.before()) && allows_all {
+    if is_budget_without_limit(context.before()) && allows_all {
         out.loosens("budget.looser", "lets all its pods be evicted at once");
-    } else if let Some(change) = bounds.looser.filter(|_| !has_no_limit(context.after())) {
+    } else if let Some(change) = bounds.looser.filter(|_| !is_budget_without_limit(context.after()))
+    {
         out.loosens(
             "budget.looser",
             format!("may let more of its pods be evicted at once ({change})"),
@@ -178,7 +171,7 @@ fn check_disruption_budget(context: &RuleContext<'_>, out: &mut Findings) {
     let allows_none = |budget: &Value| {
         matches!(value(budget, "maxUnavailable").as_deref(), Some("0" | "0%"))
             || value(budget, "minAvailable").as_deref() == Some("100%")
-            || has_no_limit(budget)
+            || is_budget_without_limit(budget)
     };
     let is_told = context.incoming(edge_types::EVICTION_BLOCKED).next().is_some();
     if allows_none(context.after()) && !allows_none(context.before()) && !is_told {

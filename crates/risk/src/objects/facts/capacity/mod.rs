@@ -18,8 +18,8 @@ use super::required_lists;
 use crate::objects::assessment::ChangeView;
 use crate::objects::label_selector;
 use crate::objects::object_fields::{
-    containers, declared_pods, is_workload, labels, list, members, number, resolve_int_or_percent,
-    strings, template, text,
+    containers, declared_pods, is_budget_without_limit, is_workload, labels, list, members, number,
+    resolve_int_or_percent, strings, template, text,
 };
 
 const NEIGHBORS: [(&str, &str); 6] = [
@@ -231,9 +231,8 @@ impl<'a> Namespace<'a> {
             let limit = budget.value.pointer(at).filter(|limit| !limit.is_null());
             limit.map(|one| resolve_int_or_percent(Some(one), "0", pods, true))
         });
-        let has_no_limit = least.is_none() && most.is_none();
-        if pods > 0 && (has_no_limit || least.is_some_and(|least| least >= pods) || most == Some(0))
-        {
+        let keeps_all = least.is_some_and(|least| least >= pods) || most == Some(0);
+        if pods > 0 && (keeps_all || is_budget_without_limit(budget.value)) {
             found.extend(selected.map(|one| edge(one.id, budget.id, edge_types::EVICTION_BLOCKED)));
         }
     }
