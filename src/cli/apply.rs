@@ -1,12 +1,14 @@
 //! `countersign apply`
 
+use std::path::Path;
+
 use countersign_commands::{AppliedPlan, ApplyRequest};
 use countersign_core::document::exit_code::Code;
 use countersign_gate::apply::ApplyResult;
 use countersign_manifest::document::receipt::{Fate, Outcome};
 use countersign_manifest::object;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::Untrusted;
+use countersign_review::{Untrusted, shell_quote};
 use countersign_terminal::session::Session;
 use serde_json::json;
 
@@ -14,8 +16,27 @@ pub(super) fn run(
     args: &ApplyRequest,
     session: &mut Session<'_, '_>,
 ) -> Result<Code, WorkflowError> {
-    let done = countersign_commands::apply(args, &mut session.workflow())?;
-    show_result(args, &done, session)
+    let done = countersign_commands::apply(args, &mut session.workflow());
+    let result = done.and_then(|done| show_result(args, &done, session));
+    result.map_err(|error| match &session.options().trusted {
+        Some(trusted) => repeat_trusted_in_hints(&error, trusted),
+        None => error,
+    })
+}
+
+/// Without `--trusted`, the apply that a hint names would be refused, or judged by other rules.
+fn repeat_trusted_in_hints(error: &WorkflowError, trusted: &Path) -> WorkflowError {
+    let trusted = shell_quote(&trusted.display().to_string());
+    let complete = |part: &str| {
+        if part.starts_with("countersign apply ") && !part.contains(" --trusted ") {
+            format!("{part} --trusted {trusted}")
+        } else {
+            part.to_owned()
+        }
+    };
+    let hints = error.hints().iter();
+    let hints = hints.map(|hint| Vec::from_iter(hint.split('`').map(complete)).join("`"));
+    hints.fold(error.clone().without_hints(), WorkflowError::hint)
 }
 
 /// Prints what an apply has done, or returns why it is not complete.

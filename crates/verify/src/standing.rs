@@ -75,6 +75,14 @@ pub enum NotAllowed {
         /// The key.
         key: String,
     },
+    /// A replaced word follows no key, as in a comment or a list.
+    #[error("a word that is not the value of a key changes in line {line} of {path}")]
+    NoKey {
+        /// The file.
+        path: String,
+        /// The line, from 1.
+        line: usize,
+    },
     /// The terms allow only versions to change.
     #[error("more than a version changes in line {line} of {path}")]
     Value {
@@ -132,7 +140,10 @@ impl SourceTerms {
             }
             // A key is no path, so a slash in it must not begin another segment.
             if !self.keys.matches(&key.replace('/', "_"), false) {
-                return Err(NotAllowed::Key { path, line, key: key.to_owned() });
+                return Err(match key {
+                    "" => NotAllowed::NoKey { path, line },
+                    _ => NotAllowed::Key { path, line, key: key.to_owned() },
+                });
             }
             if self.values == ValueForm::Version && !replacement.is_of_version() {
                 return Err(NotAllowed::Value { path, line });

@@ -156,6 +156,9 @@ impl RequestError {
             Self::NotRegularFile { .. } | Self::NotUtf8(_) => {
                 "revert that change, or add the path to `exempt` in `[requests]`; then no edit of that file needs an approval"
             }
+            Self::Secrets { source: SecretError::Unreadable, .. } => {
+                "correct the YAML of that file, so that its secret values can be told from the rest"
+            }
             Self::Secrets { .. } => {
                 "encrypt the value (SealedSecret, sops), or let a controller fetch it"
             }

@@ -32,6 +32,8 @@ use crate::targets::reader::{metadata, select};
 /// For how many items of a folder git is asked.
 const MAX_ATTRIBUTED_ITEMS: usize = 200;
 
+const REVERT_INSTEAD: &str = "For a pull request, revert the commit instead: the check refuses a plan whose edits the pull request lacks.";
+
 /// Compare each target with what was last applied to it, without changing anything
 ///
 /// Exits with 0 if there is no drift, with 2 if there is, and with 1 if something could not be compared.
@@ -132,6 +134,9 @@ fn examine(
             Ok(restoration) => {
                 report.plans = restoration.plans;
                 report.notes.extend(restoration.notes);
+                if folder.is_some() && trusted.config.keeps_records_in_refs() {
+                    report.notes.push(REVERT_INSTEAD.to_owned());
+                }
             }
             Err(error) => report.plan_error = Some(report::to_line(&error)),
         }

@@ -203,7 +203,7 @@ pub fn status(
                 .file_name()
                 .is_some_and(|name| merged.contains(&*name.to_string_lossy()));
             if is_merged && one.state == PlanState::Begun {
-                one.notes.push(BEGUN_IN_PIPELINE.to_owned());
+                one.notes = vec![BEGUN_IN_PIPELINE.to_owned()];
             } else {
                 one.merged_unapplied = is_merged;
             }
@@ -323,6 +323,11 @@ fn plan_status(
         if aftermath.is_mended {
             next.clear();
         }
+    }
+    if state == PlanState::Begun {
+        notes.push(
+            "If the rest of the plan does not fit the target any more, give it up with `--abandon --reason …`, and plan again.".to_owned(),
+        );
     }
     Ok(PlanStatus {
         state,

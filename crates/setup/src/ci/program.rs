@@ -79,7 +79,8 @@ pub(super) fn choose(
         stored @ (Some(Program::Stored(_)) | None) => stored,
     };
 
-    let bytes = read_program(args.program.as_ref().unwrap_or(&session.program), session)?;
+    let file = args.program.as_ref().unwrap_or(&session.program).clone();
+    let bytes = read_program(&file, session)?;
     let has_own_runners =
         session.trusted(false).is_ok_and(|own| !own.config.pipeline.runs_on.is_empty());
     let Some(misfit) = find_misfit(&bytes, has_own_runners) else {
@@ -100,7 +101,8 @@ pub(super) fn choose(
             return Ok(without_upload(program));
         }
     }
-    Err(WorkflowError::new(Code::Error, misfit).hint(OTHER_WAYS))
+    let message = format!("the jobs cannot run {}", file.display());
+    Err(WorkflowError::new(Code::Error, message).because(misfit).hint(OTHER_WAYS))
 }
 
 /// Runs `ci store-program`.
