@@ -112,6 +112,7 @@ fn report_outcome(
             session.print_line(&format!("{verb} {plan}: {counts}."));
             for item in &receipt.items {
                 let word = match item.fate {
+                    Fate::Written if applied.deletions.contains(&item.item) => "deleted",
                     Fate::Written => "written",
                     Fate::AlreadyWritten => "was written already",
                     Fate::NotWritten => "not written",

@@ -73,6 +73,7 @@ impl Page {
     fn section(&self, target: &TargetReport, budget: usize) -> String {
         let TargetReport { environment, target: name, compared, items, .. } = target;
         let result = match (target.state, items.len()) {
+            (DriftState::None, _) if *compared == 0 => "nothing was compared".to_owned(),
             (DriftState::None, _) => format!("no drift ({compared} compared)"),
             (DriftState::Drift, count) => format!("drift in {count} ({compared} compared)"),
             (DriftState::Unreadable, 0) => "could not be compared in full".to_owned(),

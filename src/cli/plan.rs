@@ -28,7 +28,7 @@ pub(super) struct PlanArgs {
     #[arg(help_heading = "What to plan", long, value_name = "REV", conflicts_with = "file")]
     base: Option<String>,
     /// Replan this plan's proposal against the current state of the target
-    #[arg(help_heading = "What to plan", long, value_name = "PLAN", conflicts_with_all = ["file", "name", "env", "target", "stack"])]
+    #[arg(help_heading = "What to plan", long, value_name = "PLAN", conflicts_with_all = ["file", "env", "target", "stack"])]
     again: Option<PathBuf>,
     /// Plan the reversal of this applied plan, restoring previous file contents or object fields
     #[arg(help_heading = "What to plan", long, value_name = "PLAN", conflicts_with_all = ["file", "base", "again", "env", "target", "stack", "namespace"])]

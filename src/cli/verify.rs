@@ -11,7 +11,9 @@ use serde_json::json;
 
 use super::request;
 
-/// Check a plan and its approvals offline, without credentials
+/// Check a plan and its approvals without access to its target
+///
+/// Reads the ledger, to find approvals that were used.
 ///
 /// Example: countersign verify plans/scale-web --trusted .
 #[derive(Debug, Args)]

@@ -75,7 +75,7 @@ fn a_plan_that_comes_out_otherwise_drops_its_approvals_and_says_so() {
     shop.run(&["apply", "plans/scale-web", "--trusted", "."]).exits(0);
     shop.write("shop/manifests/shop/web.yaml", web.replace("replicas: 3", "replicas: 2"));
     let named = [&line[..], &["--name", "scale-web"]].concat();
-    shop.run(&named).exits(1).says(&["was applied already: it has a receipt", "--name"]);
+    shop.run(&named).exits(1).says(&["has the receipt of an apply", "--name"]);
     shop.run(&line).exits(0).says(&["Wrote plans/scale-web-2/plan.json"]);
 }
 

@@ -5,7 +5,7 @@ use countersign_remote::kubernetes::ClusterIdentity;
 
 use super::shop::Shop;
 use crate::support::cluster::cluster;
-use crate::support::cluster::ledger::{identity, ledger_namespace_and_user};
+use crate::support::cluster::ledger::{identity, ledger_namespace_and_user, ledger_reader};
 use crate::support::git::{Server, git};
 use crate::support::localstack;
 
@@ -149,6 +149,16 @@ fn a_namespace_ledger_is_created_shown_reported_missing_and_forgotten() {
         assert!(made.stdout.contains(part), "no {part:?} in {made:#?}");
     }
     run(&["ledger", "create"], "").exits(18).says(&["already"]);
+    // An approver has no kubeconfig.
+    shop.approve().exits(0).says(&["Not checked: whether it was applied already"]);
+    let verify = ["verify", "plans/scale-web", "--trusted", "."];
+    shop.run(&verify).exits(18);
+    let planner = ledger_reader(namespace.name()).kubeconfig(&shop.path("shop"));
+    for (line, code) in [(&verify[..], 0), (&["status"], 0), (&APPLY, 18)] {
+        let mut command = shop.command(line);
+        command.env("KUBECONFIG", &planner);
+        shop.finish(line, command).exits(code);
+    }
     run(&APPLY, "runner").exits(0);
     // A machine that has seen nothing of it.
     run(&APPLY, "another").exits(12).says(&["was already used"]);

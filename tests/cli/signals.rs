@@ -153,9 +153,9 @@ fn an_interrupt_after_the_first_write_is_21_and_can_be_resumed() {
     assert!((1..600).contains(&written), "{written}");
     let status = shop.run(&["status"]).exits(0).stdout;
     assert!(status.contains("countersign apply plans/many --resume"), "{status}");
-    let mut resume = apply.to_vec();
-    resume.push("--resume");
-    shop.run(&resume).exits(0);
+    assert!(status.contains("--abandon"), "{status}");
+    let hinted = told.split('`').find_map(|part| part.strip_prefix("countersign ")).unwrap();
+    shop.run(&Vec::from_iter(hinted.split(' '))).exits(0);
     assert_eq!(shop.names("shop/manifests/many").len(), 600);
 }
 

@@ -84,8 +84,11 @@ fn an_undone_plan_leaves_objects_as_they_were() {
         applies(&map("new", json!({"a": "1"}))),
     ])).exits(0);
     project.approve().exits(0);
-    project.apply().exits(0);
-    project.shop.run(&["plan", "--undo", "plans/change", "--requested-by", "alice"]).exits(0);
+    let applied = project.apply().exits(0).stdout;
+    assert!(applied.contains("/old  deleted") && applied.contains("/new  written"), "{applied}");
+    let undo = ["plan", "--undo", "plans/change", "--requested-by", "alice", "--edit"];
+    let planned = project.shop.run(&undo).exits(0).stdout;
+    assert!(planned.contains("No file was edited"), "{planned}");
     let digest = project.shop.digest("undo-change");
     let line =
         ["approve", "plans/undo-change", "--digest", &digest, "--acknowledge=data-loss,outage"];

@@ -50,7 +50,7 @@ impl LedgerError {
                 REFUSED_PUSH_HINT
             }
             Self::Unusable { .. } => {
-                "check that it exists and that you can reach, read and write it; a local directory must be private to you, on a disk with free space"
+                "check that it exists and that you can reach, read and write it. A shared ledger must answer within `timeout-seconds`; a local one must be private to you, on a disk with free space"
             }
             Self::Rewound { .. } => {
                 "find out who rolled it back, deleted or replaced it, and restore it, or spent approvals would count again (if it was intentional: `countersign ledger forget ID`)"

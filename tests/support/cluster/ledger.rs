@@ -16,6 +16,18 @@ use super::{Cluster, Namespace, cluster, rights};
 /// Grants the ledger role in an existing namespace, under names unique to this user.
 pub(crate) fn grant(cluster: &Cluster, namespace: &str, user: &User) {
     cluster.apply_all(&rights::ledger(namespace, user.name()));
+    wait_for_ledger(namespace, user);
+}
+
+/// Creates a user who may only read the ledger in a namespace.
+pub(crate) fn ledger_reader(namespace: &str) -> User {
+    let user = cluster().user();
+    cluster().apply_all(&rights::ledger_reader(namespace, user.name()));
+    wait_for_ledger(namespace, &user);
+    user
+}
+
+fn wait_for_ledger(namespace: &str, user: &User) {
     for path in [
         "/api/v1/namespaces/kube-system".to_owned(),
         format!("/api/v1/namespaces/{namespace}/configmaps"),

@@ -29,14 +29,24 @@ pub(crate) fn ledger(namespace: &str, user: &str) -> Vec<Value> {
     adapt_manifest(LEDGER, ("countersign", &["applier"]), namespace, user)
 }
 
+/// Like [`ledger`], for the user who plans.
+pub(crate) fn ledger_reader(namespace: &str, user: &str) -> Vec<Value> {
+    adapt_manifest(LEDGER, ("countersign", &["planner"]), namespace, user)
+}
+
 /// Like [`target`], for [`EVIDENCE`].
 pub(crate) fn evidence(namespace: &str, user: &str) -> Vec<Value> {
     adapt_manifest(EVIDENCE, ("shop", &["planner"]), namespace, user)
 }
 
 /// Replaces the namespace and users in `from`, who all have the same grants, with the test's.
+/// The bindings of other users are left out.
 fn adapt_manifest(name: &str, from: (&str, &[&str]), namespace: &str, user: &str) -> Vec<Value> {
     let mut objects = manifest(name);
+    objects.retain(|object| {
+        let subjects = object["subjects"].as_array();
+        subjects.is_none_or(|subjects| from.1.iter().any(|user| is_among(user, subjects)))
+    });
     for object in &mut objects {
         let own = |name: &Value| format!("{}-{namespace}-{user}", name.as_str().unwrap()).into();
         let metadata = &mut object["metadata"];
@@ -53,13 +63,16 @@ fn adapt_manifest(name: &str, from: (&str, &[&str]), namespace: &str, user: &str
             role["name"] = own(&role["name"]);
         }
         if let Some(subjects) = object.get_mut("subjects").and_then(Value::as_array_mut) {
-            let named: Vec<&Value> = subjects.iter().map(|subject| &subject["name"]).collect();
-            assert_eq!(named, from.1);
+            assert!(from.1.iter().all(|user| is_among(user, subjects)), "{subjects:?}");
             subjects.truncate(1);
             subjects[0]["name"] = user.into();
         }
     }
     objects
+}
+
+fn is_among(user: &str, subjects: &[Value]) -> bool {
+    subjects.iter().any(|subject| subject["name"] == user)
 }
 
 /// The items of an array field; empty if the field is missing.

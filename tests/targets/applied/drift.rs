@@ -108,3 +108,25 @@ fn a_file_that_changed_since_its_plan_is_named_with_its_author() {
     assert!(shop.text(file).contains("replicas: 5"));
     drift(&shop, 0);
 }
+
+#[test]
+fn drift_is_kept_or_overwritten_by_a_plan_of_another_name() {
+    let project = KubeProject::new();
+    let shop = &project.shop;
+    let flags = project.map("flags", &json!({"a": "1"}));
+    let before = shop.run(&["drift", "--trusted", "."]).exits(0).stdout;
+    assert!(before.contains("nothing was compared"), "{before}");
+    ship(shop, "first", &manifests(shop, std::slice::from_ref(&flags)));
+
+    edit(&project, "kubectl-edit", &flags, &json!({"data": {"a": "2"}}));
+    let changed = project.map("flags", &json!({"a": "2"}));
+    let kept = ship(shop, "kept", &manifests(shop, &[changed])).stdout;
+    assert!(kept.contains("records what the cluster has as applied"), "{kept}");
+    drift(shop, 0);
+
+    project.gone(&flags);
+    let again = ["--again", "plans/first"];
+    shop.run(&[&["plan", "--trusted", "."], &again[..]].concat()).exits(1).says(&["--name"]);
+    ship(shop, "second", &again);
+    assert_eq!(project.data("flags"), flags["data"]);
+}

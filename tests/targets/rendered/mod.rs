@@ -30,6 +30,7 @@ mod review_rules;
 mod reached_clusters;
 mod repaired_builds;
 mod true_words;
+mod undeployed_files;
 mod warnings;
 mod whole_story;
 mod will_not_apply;

@@ -61,26 +61,6 @@ fn a_set_for_an_unnamed_cluster_is_rendered_once_and_shows_no_placeholder() {
 }
 
 #[test]
-fn a_file_that_a_new_overlay_does_not_list_is_shown() {
-    for (team, is_project) in
-        [(without_project(&[("README.md", "")]), false), (Team::new("", &[]), true)]
-    {
-        team.write("app/kustomization.yaml", "namespace: shop\nresources: [a.yaml]\n");
-        team.write("app/a.yaml", &config_map("a"));
-        team.write("app/claim.yaml", CLAIM);
-        let text = review(&team, "true");
-        assert!(text.contains("uploads"), "{text}");
-        if !is_project {
-            team.says(
-                &with_programs("cs diff --fail-on outage"),
-                1,
-                "Not understood: app/claim.yaml",
-            );
-        }
-    }
-}
-
-#[test]
 fn a_dependency_from_a_registry_is_a_chart() {
     let chart = format!(
         "{CHART}dependencies: [{{name: db, version: 2.0.0, repository: 'oci://charts.example/all'}}]\n"
@@ -253,18 +233,6 @@ fn an_alarm_in_a_history_has_the_targets_of_its_commit() {
 }
 
 #[test]
-fn a_manifest_that_no_application_deploys_is_text() {
-    let team = without_project(&[
-        ("root/app.yaml", &application("path: app")),
-        ("app/a.yaml", &config_map("a")),
-        ("dump/claim.yaml", CLAIM),
-    ]);
-    let text = review(&team, "rm dump/claim.yaml");
-    assert!(text.contains("-kind: PersistentVolumeClaim") && !text.contains("DATA-LOSS"), "{text}");
-    assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
-}
-
-#[test]
 fn an_object_that_is_named_by_vault_is_no_file() {
     let team = without_project(&[
         ("root/app.yaml", &application("path: app")),
@@ -312,24 +280,6 @@ fn a_chart_keeps_another_namespace_where_kustomize_lets_it() {
 }
 
 #[test]
-fn an_archived_chart_is_not_rendered() {
-    let team = without_project(&[("web/Chart.yaml", CHART), ("web/templates/a.yaml", SIZE)]);
-    let text = review(&team, "mkdir 00_archive; git mv web 00_archive");
-    assert!(text.contains("1 to destroy") && !text.contains("to add"), "{text}");
-}
-
-#[test]
-fn a_sample_beside_an_overlay_is_text() {
-    let team = without_project(&[
-        ("app/kustomization.yaml", "namePrefix: shop-\nresources: [a.yaml]\n"),
-        ("app/a.yaml", &config_map("a")),
-        ("samples/claim.yaml", CLAIM),
-    ]);
-    let text = review(&team, "sed -i s/uploads/pictures/ samples/claim.yaml");
-    assert!(text.contains("pictures") && !text.contains("DATA-LOSS"), "{text}");
-}
-
-#[test]
 fn the_review_says_that_an_installer_may_set_other_values() {
     let team =
         without_project(&[("charts/web/Chart.yaml", CHART), ("charts/web/templates/a.yaml", SIZE)]);
@@ -344,14 +294,6 @@ fn the_review_says_that_an_installer_may_set_other_values() {
 }
 
 #[test]
-fn a_source_that_moves_into_a_list_deploys_nothing_else() {
-    let root = application("path: app, targetRevision: HEAD");
-    let team = without_project(&[("root/app.yaml", &root), ("app/a.yaml", &config_map("a"))]);
-    let text = review(&team, "sed -i 's/source: /sources: [/; s/HEAD}/HEAD}]/' root/app.yaml");
-    assert!(text.contains("sources") && !text.contains("deploys another"), "{text}");
-}
-
-#[test]
 fn the_first_class_of_a_claim_is_refused_only_under_a_condition() {
     let claim = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: a}\n\
         spec:\n  accessModes: [ReadWriteOnce]\n  resources: {requests: {storage: 1Gi}}\n";
@@ -359,19 +301,6 @@ fn the_first_class_of_a_claim_is_refused_only_under_a_condition() {
     let (_, json) =
         team.run("echo '  storageClassName: fast' >>app/claim.yaml; cs -q diff -o json");
     assert!(json.contains("if the claim has another class by default"), "{json}");
-}
-
-#[test]
-fn an_overlay_that_is_commented_out_is_text() {
-    let team = without_project(&[
-        ("apps/kustomization.yaml", "namePrefix: shop-\nresources:\n- a.yaml\n# - wiki\n"),
-        ("apps/a.yaml", &config_map("a")),
-        ("apps/wiki/kustomization.yaml", "resources: [claim.yaml]\n"),
-        ("apps/wiki/claim.yaml", CLAIM),
-    ]);
-    let text = review(&team, "sed -i s/uploads/pictures/ apps/wiki/claim.yaml");
-    assert!(text.contains("pictures") && !text.contains("DATA-LOSS"), "{text}");
-    assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
 }
 
 #[test]
@@ -467,16 +396,6 @@ fn development_is_no_environment_among_other_groups_of_applications() {
 }
 
 #[test]
-fn a_new_overlay_that_no_application_deploys_breaks_no_build() {
-    let team =
-        without_project(&[("root/app.yaml", &application("path: web")), ("web/web.yaml", WEB)]);
-    team.write("hack/first/kustomization.yaml", "namespace: a\nresources: [written.yaml]\n");
-    let text = review(&team, "true");
-    assert!(text.contains("written.yaml does not exist") && !text.contains("BROKEN"), "{text}");
-    assert_ne!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 0);
-}
-
-#[test]
 fn a_commit_with_a_long_diff_has_its_message_without_trailers() {
     let team = without_project(&[("web/web.yaml", WEB), ("hosts/compose.yaml", "port: 1\n")]);
     let commit = "git commit -qam Close -m 'Nothing listens there.' -m 'Reviewed-by: nobody'; cs -q diff HEAD";
@@ -524,19 +443,6 @@ fn a_root_chart_gets_the_values_that_its_own_application_names() {
 }
 
 #[test]
-fn an_edit_below_an_entry_that_is_commented_out_is_told_so() {
-    let team = without_project(&[
-        ("clusters/prod/app.yaml", super::diff::FLUX),
-        ("app/kustomization.yaml", "resources:\n- a.yaml\n#- ./web/flux.yaml\n"),
-        ("app/a.yaml", &config_map("a")),
-        ("app/web/flux.yaml", &config_map("b")),
-        ("app/web/app/web.yaml", WEB),
-    ]);
-    let text = review(&team, "sed -i s/1.0/2.0/ app/web/app/web.yaml");
-    assert!(text.contains("has ./web/flux.yaml only as a comment"), "{text}");
-}
-
-#[test]
 fn an_unrendered_tag_is_named_by_its_repository() {
     let values = "image:\n  repository: registry.example/shop/web\n  tag: v1.4\n";
     let team = without_project(&[("web/web.yaml", WEB), ("hosts/settings.yaml", values)]);
@@ -544,21 +450,4 @@ fn an_unrendered_tag_is_named_by_its_repository() {
     assert!(text.starts_with("Changes image web v1.4 -> v1.5."), "{text}");
     let text = review(&team, "rm hosts/settings.yaml");
     assert!(text.starts_with("Deletes hosts/settings.yaml."), "{text}");
-}
-
-#[test]
-fn a_generator_that_searches_another_repository_is_not_named_for_a_folder_of_this_one() {
-    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: guards, namespace: argocd}\n\
-        spec: {generators: [{git: {repoURL: 'https://git.example/far', files: [{path: 'apps/*/deploy.yaml'}]}}], \
-        template: {metadata: {name: a}, spec: {source: {repoURL: 'https://git.example/shop', path: guards}}}}\n";
-    let team = without_project(&[
-        ("root/app.yaml", &application("path: apps/web")),
-        ("root/set.yaml", set),
-        ("apps/web/web.yaml", WEB),
-        ("guards/a.yaml", &config_map("a")),
-    ]);
-    let text = review(&team, "sed -i s/1.0/2.0/ apps/web/web.yaml");
-    assert!(!text.contains("guards") && !text.contains("not rendered"), "{text}");
-    let text = review(&team, "git checkout -q .; sed -i s/one/two/ guards/a.yaml");
-    assert!(text.contains("ApplicationSet argocd/guards"), "{text}");
 }

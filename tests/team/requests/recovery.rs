@@ -111,7 +111,7 @@ fn in_a_cluster_only_a_plan_of_the_same_objects_is_a_correction() {
     assert!(corrected.stderr.contains("supersedes it"), "{corrected:#?}");
     let status = || shop.run(&["status", "plans/second"]).exits(0).stdout;
     let failed = status();
-    for phrase in ["the rollout failed", "/web: not ready", "--undo plans/second"] {
+    for phrase in ["not seen to be ready", "/web: not ready", "--undo plans/second"] {
         assert!(failed.contains(phrase), "{failed}");
     }
     assert_eq!(

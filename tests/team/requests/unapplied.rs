@@ -21,6 +21,15 @@ fn a_merged_plan_is_named_until_a_second_person_approves_it() {
 }
 
 #[test]
+fn a_ledger_that_cannot_be_read_does_not_say_that_a_plan_is_unapplied() {
+    let team = Team::new("", &[]);
+    team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan; approve bob; land; git clean -qfd");
+    let break_ledger = "chmod 777 ~/.local/state/countersign/ledgers/*";
+    let text = team.says(&format!("{break_ledger}; cs drift"), 1, "is applied is not known");
+    assert!(!text.contains("not applied"), "{text}");
+}
+
+#[test]
 fn an_applied_plan_does_not_cover_its_edit_a_second_time() {
     let team = Team::new("", &[]);
     team.ok("sed -i s/one/two/ manifests/a.yaml; cs plan; approve bob; land; git clean -qfd");

@@ -240,7 +240,7 @@ fn load_for_review<'t>(
 ) -> Result<PlanUnderReview<'t>, WorkflowError> {
     let folder = folder::open(plan, trusted.config.limits.max_plan_bytes, session)?;
     let trusted = rules_before(&folder.bytes, trusted);
-    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_available(&trusted, session)?;
+    let ledger = LedgerSelection::for_plan(&folder.bytes).open_if_reachable(&trusted, session)?;
     examine_for_review(folder, trusted, &Submission::Draft, ledger, session)
 }
 

@@ -165,7 +165,7 @@ pub(super) fn examine(
     let ledger = match plan.is_unmerged {
         true => None,
         false => LedgerSelection::for_plan(&plan.folder.bytes)
-            .open_if_available(&plan.trusted, session)?,
+            .open_if_reachable(&plan.trusted, session)?,
     };
     let mut desk = examine_for_review(
         plan.folder,

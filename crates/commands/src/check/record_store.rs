@@ -21,7 +21,7 @@ use crate::Session;
 use crate::approve::earlier::EarlierDecisions;
 use crate::plan::PullRequestOutcome;
 use crate::plan_files::removal;
-use crate::pull_requests::key_recovery::recovered_root;
+use crate::pull_requests::key_recovery::{recovered_by_merge, recovered_root};
 use crate::pull_requests::merged_records;
 use crate::pull_requests::rejections::RejectionCopies;
 
@@ -259,9 +259,7 @@ fn ensure_no_rejection_dropped(job: &RequestJob<'_>) -> Result<(), WorkflowError
     let RequestJob { tree, base, trusted, .. } = *job;
     let copies = RejectionCopies::fetch(tree, &request)?;
     copies.ensure_none_dropped(trusted, None).or_else(|_| {
-        let merged = merge_result(tree.repository(), base, job.head_commit()?)?;
-        let differences = tree.repository().differences(base, &merged)?;
-        let recovered = recovered_root(tree, &merged, &differences, trusted)?;
+        let recovered = recovered_by_merge(tree, base, job.head_commit()?, trusted)?;
         copies.ensure_none_dropped(trusted, recovered.as_ref())
     })
 }

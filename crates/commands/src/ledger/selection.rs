@@ -7,10 +7,12 @@ use clap::Args;
 use countersign_change::request::target_of_plan;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
+use countersign_core::error_chain;
 use countersign_ledger::{Ledger, LedgerError, TargetKey};
 use countersign_project::config::{self, Config, Target};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::Untrusted;
 
 use super::open::{self, OpenMode};
 use crate::Session;
@@ -98,20 +100,48 @@ impl LedgerSelection {
         trusted: &Trusted,
         session: &mut Session<'_>,
     ) -> Result<Option<Arc<Ledger>>, WorkflowError> {
+        self.open_optional(trusted, session)?
+            .map_err(|error| self.error_with_hints(&error, &trusted.config))
+    }
+
+    /// The same for an approver, who may have no credentials for a bucket or a cluster. A shared ledger
+    /// that cannot be reached gets a warning: the apply checks all that the ledger would tell here.
+    ///
+    /// # Errors
+    /// Any other [`LedgerError`], with its code.
+    pub(crate) fn open_if_reachable(
+        &self,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> Result<Option<Arc<Ledger>>, WorkflowError> {
+        match self.open_optional(trusted, session)? {
+            Err(error @ LedgerError::Unusable { .. }) if !self.is_local(&trusted.config) => {
+                let cause = Untrusted::prose(error_chain::to_line(&error));
+                session.warn(&format!("Not checked: whether it was applied already; {cause}"));
+                Ok(None)
+            }
+            opened => opened.map_err(|error| self.error_with_hints(&error, &trusted.config)),
+        }
+    }
+
+    fn open_optional(
+        &self,
+        trusted: &Trusted,
+        session: &mut Session<'_>,
+    ) -> Result<Result<Option<Arc<Ledger>>, LedgerError>, WorkflowError> {
         if !self.is_local(&trusted.config) {
             let told = session.with_cache(|known| known.external_access.is_some());
             if let Err(fault) = external_access::ensure_confirmed(&trusted.config, session) {
                 if !told {
                     session.warn(&countersign_review::error_text(&fault, None));
                 }
-                return Ok(None);
+                return Ok(Ok(None));
             }
         }
-        match self.open_cached(trusted, session)? {
-            Ok(ledger) => Ok(Some(ledger)),
+        Ok(match self.open_cached(trusted, session)? {
             Err(LedgerError::Missing(_)) if self.is_local(&trusted.config) => Ok(None),
-            Err(error) => Err(self.error_with_hints(&error, &trusted.config)),
-        }
+            opened => opened.map(Some),
+        })
     }
 
     fn open_cached(

@@ -67,6 +67,8 @@ pub enum State {
     MergedWithoutPlan,
     /// No apply has written anything.
     Unapplied,
+    /// It may be applied, but its ledger cannot be read.
+    Unknown,
     /// It comes after this target, which its job could not apply.
     Waiting(TargetName),
     /// It comes after this target, whose plan cannot be resumed. The text says how to plan it again.
@@ -188,6 +190,7 @@ impl ProtectedBranch {
             ),
             // Its lock stays until a job ends it.
             _ if progress == Progress::Begun => State::Begun,
+            (State::Unapplied, _) if progress == Progress::Unknown => State::Unknown,
             (state, _) => state,
         };
         Some(OutstandingPlan { name, target, merge: merge.clone(), state })
@@ -337,6 +340,10 @@ impl fmt::Display for OutstandingPlan {
             State::Waiting((environment, target)) => write!(
                 f,
                 "{plan} is merged, and not applied: it waits for {environment}/{target}, and the job of its merge applies it after that."
+            ),
+            State::Unknown => write!(
+                f,
+                "{plan} is merged. Its ledger cannot be read, so whether it is applied is not known."
             ),
             State::Superseded => write!(f, "{plan} is superseded by later merges."),
             State::NeedsNewPlan(hint) => {

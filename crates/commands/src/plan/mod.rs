@@ -100,7 +100,10 @@ pub fn resolve_request(
         let most = trusted.config.limits.max_plan_bytes;
         replan::read_proposal(typed, &planner.principal, args.requested_by.as_ref(), most, session)
     });
-    let again = again.transpose()?;
+    let mut again = again.transpose()?;
+    if let (Some((asked, _)), Some(name)) = (&mut again, &args.name) {
+        asked.name.clone_from(name);
+    }
     // A plan of edits is recreated from the current files.
     let edits = again
         .as_ref()
@@ -109,11 +112,12 @@ pub fn resolve_request(
     if let (Some(request), Some((asked, _))) = (&mut edits, &again)
         && matches!(request.source, PlanSource::Edits)
     {
+        let files = replan::EditedFiles::read(session)?;
         if request.base.is_none() {
-            request.base = replan::base_of_committed_edits(trusted, session)?;
+            request.base = files.base_if_committed(trusted)?;
         }
         if asked.tracking.release.is_none() {
-            replan::ensure_files_are_edited(asked, request.base.as_deref(), session)?;
+            files.ensure_includes(asked, request.base.as_deref())?;
         }
     }
     if edits.is_none()

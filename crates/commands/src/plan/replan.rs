@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use countersign_change::request::protected_tip;
+use countersign_change::request::{WorkTree, protected_tip};
 use countersign_core::document::canonical::CanonicalError;
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
@@ -10,6 +10,7 @@ use countersign_core::error_chain;
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::{OpenError, read_unverified};
+use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use serde::Deserialize as _;
@@ -75,42 +76,55 @@ pub(crate) fn derived_request(
     }))
 }
 
-/// What to compare with if all edits are committed, as on the branch of a pull request: the protected
-/// branch. `None` while some are not.
-pub(super) fn base_of_committed_edits(
-    trusted: &Trusted,
-    session: &Session<'_>,
-) -> Result<Option<String>, WorkflowError> {
-    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
-    let (head, files) = (tree.base(None)?, checkout::snapshot(&tree, session)?);
-    let uncommitted = tree.repository().differences(&head, &files)?;
-    if uncommitted.iter().any(|one| tree.is_source(&one.path, &trusted.config)) {
-        return Ok(None);
-    }
-    Ok(protected_tip(&tree)?.map(|tip| tip.as_str().to_owned()))
+/// The work tree, as it would be committed.
+pub(super) struct EditedFiles {
+    tree: WorkTree,
+    snapshot: ObjectId,
 }
 
-/// Fails if a plan of edited files is about none of the files that are edited since `base`. It was then made
-/// from an input, which it does not keep, and other edits must not take its place.
-pub(super) fn ensure_files_are_edited(
-    asked: &Proposal,
-    base: Option<&str>,
-    session: &Session<'_>,
-) -> Result<(), WorkflowError> {
-    let Some((_, body)) = asked.edit() else { return Ok(()) };
-    let sources = asked.sources.iter().map(|source| &source.path);
-    let planned = Vec::from_iter(sources.chain(body.files.keys()));
-    let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
-    let files = checkout::snapshot(&tree, session)?;
-    let edited = tree.repository().differences(&tree.base(base)?, &files)?;
-    let is_edited = |path: &&String| edited.iter().any(|one| Path::new(&one.path).ends_with(path));
-    if planned.is_empty() || planned.iter().any(is_edited) {
-        return Ok(());
+impl EditedFiles {
+    pub(super) fn read(session: &Session<'_>) -> Result<Self, WorkflowError> {
+        let tree = checkout::open(checkout::LOCAL_TIMEOUT, session)?;
+        Ok(Self { snapshot: checkout::snapshot(&tree, session)?, tree })
     }
-    let name = &asked.name;
-    Err(WorkflowError::new(Code::Error, format!("no file of plans/{name} is edited in this checkout"))
-        .hint(format!("if it was made from a diff or from exact edits, plan those again: `countersign plan -f FILE --name {name}`"))
-        .hint("otherwise edit the files, and run `countersign plan`"))
+
+    fn since(&self, base: Option<&str>) -> Result<Vec<Difference>, WorkflowError> {
+        Ok(self.tree.repository().differences(&self.tree.base(base)?, &self.snapshot)?)
+    }
+
+    /// What to compare with if all edits are committed, as on the branch of a pull request: the protected
+    /// branch. `None` while some are not.
+    pub(super) fn base_if_committed(
+        &self,
+        trusted: &Trusted,
+    ) -> Result<Option<String>, WorkflowError> {
+        if self.since(None)?.iter().any(|file| self.tree.is_source(&file.path, &trusted.config)) {
+            return Ok(None);
+        }
+        Ok(protected_tip(&self.tree)?.map(|tip| tip.as_str().to_owned()))
+    }
+
+    /// Fails if a plan of edited files is about none of the files that are edited since `base`. It was then
+    /// made from an input, which it does not keep, and other edits must not take its place.
+    pub(super) fn ensure_includes(
+        &self,
+        asked: &Proposal,
+        base: Option<&str>,
+    ) -> Result<(), WorkflowError> {
+        let Some((_, body)) = asked.edit() else { return Ok(()) };
+        let sources = asked.sources.iter().map(|source| &source.path);
+        let planned = Vec::from_iter(sources.chain(body.files.keys()));
+        let edited = self.since(base)?;
+        let is_edited =
+            |path: &&String| edited.iter().any(|one| Path::new(&one.path).ends_with(path));
+        if planned.is_empty() || planned.iter().any(is_edited) {
+            return Ok(());
+        }
+        let name = &asked.name;
+        Err(WorkflowError::new(Code::Error, format!("no file of plans/{name} is edited in this checkout"))
+            .hint(format!("if it was made from a diff or from exact edits, plan those again: `countersign plan -f FILE --name {name}`"))
+            .hint("otherwise edit the files, and run `countersign plan`"))
+    }
 }
 
 /// Reads the proposal of the plan at `typed`. The rest is ignored, so the plan does not have to

@@ -76,9 +76,9 @@ pub(crate) fn write(
     if was_applied(&folder)? {
         return Err(WorkflowError::new(
             Code::Error,
-            format!("{shown} was applied already: it has a receipt"),
+            format!("{shown} has the receipt of an apply, so it stays as it is"),
         )
-        .hint("choose another name with --name; a plan that was applied stays as it is"));
+        .hint("choose another name with --name"));
     }
     // Fail before writing if the old approvals could not be removed afterwards.
     subfolder(&folder, "approvals")?;

@@ -21,6 +21,8 @@ use crate::ledger::selection::LedgerSelection;
 pub(crate) enum Progress {
     /// Nothing is known to be written.
     None,
+    /// Its ledger cannot be read.
+    Unknown,
     /// One has stopped half-way, or is running.
     Begun,
     /// It is applied or given up, or needs no apply.
@@ -86,8 +88,10 @@ pub(crate) fn progress(document: &[u8], trusted: &Trusted, session: &mut Session
     {
         return Progress::Over;
     }
-    let Ok(Some(ledger)) = selection.open_if_available(trusted, session) else {
-        return Progress::None;
+    let ledger = match selection.open_if_available(trusted, session) {
+        Ok(Some(ledger)) => ledger,
+        Ok(None) => return Progress::None,
+        Err(_) => return Progress::Unknown,
     };
     if ledger.outcome(digest).is_some_and(is_over) {
         return Progress::Over;

@@ -32,6 +32,17 @@ pub(crate) fn recovered_root(
     Ok(next.filter(|next| is_key_recovery(trusted, next)))
 }
 
+/// The same for the merge of `head` into `base`.
+pub(crate) fn recovered_by_merge(
+    tree: &WorkTree,
+    base: &ObjectId,
+    head: ObjectId,
+    trusted: &Trusted,
+) -> Result<Option<TrustRoot>, RequestError> {
+    let merged = merge_result(tree.repository(), base, head)?;
+    recovered_root(tree, &merged, &tree.repository().differences(base, &merged)?, trusted)
+}
+
 /// Whether a pull request only recovers from the loss of the key with which `person` signs.
 pub(crate) fn revokes_key(
     Origin { tree, tip, .. }: &Origin,
@@ -39,9 +50,7 @@ pub(crate) fn revokes_key(
     person: &Person,
     trusted: &Trusted,
 ) -> Result<bool, RequestError> {
-    let merged = merge_result(tree.repository(), tip, request.head.clone())?;
-    let differences = tree.repository().differences(tip, &merged)?;
-    Ok(recovered_root(tree, &merged, &differences, trusted)?.is_some_and(|next| {
+    Ok(recovered_by_merge(tree, tip, request.head.clone(), trusted)?.is_some_and(|next| {
         let mut keys = next.all_keys().into_iter().filter(|key| !next.is_revoked_key(key));
         !keys.any(|key| key.fingerprint() == person.fingerprint)
     }))

@@ -64,7 +64,14 @@ pub enum PlanState {
 impl PlanState {
     /// The name for people. [`PlanStatus::label`] is more exact where the plan is at hand.
     pub fn label(self) -> &'static str {
-        if self == Self::Refused { "denied or rejected" } else { self.word() }
+        if self == Self::Refused {
+            "denied or rejected"
+        } else if self == Self::NotReady {
+            // The wait may also have been interrupted.
+            "applied, but not seen to be ready"
+        } else {
+            self.word()
+        }
     }
 
     /// The name that tools get.
@@ -380,7 +387,9 @@ fn next_step(state: PlanState, edited: bool, faults: &[WorkflowError], plan: &st
     match state {
         PlanState::Applied => String::new(),
         PlanState::NotReady => {
-            format!("plan a correction, or undo it: countersign plan --undo {plan}")
+            format!(
+                "if it is still not ready, plan a correction, or undo it: countersign plan --undo {plan}"
+            )
         }
         PlanState::RolledBack => "fix the cause, then plan again".to_owned(),
         PlanState::Abandoned => "plan the remaining changes again".to_owned(),

@@ -8,6 +8,8 @@ mod receipt;
 mod report;
 mod context;
 
+use std::collections::BTreeSet;
+
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::error_chain;
@@ -15,6 +17,7 @@ use countersign_core::instant::Instant;
 use countersign_core::trust::quorum::QuorumStatus;
 use countersign_core::trust::sign::Sign;
 use countersign_ledger::{AppliedUpdate, Holder, Ledger, LedgerError, Lock, Spent};
+use countersign_manifest::document::effect::Effect;
 use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_plan::{Plan, check};
 
@@ -81,6 +84,8 @@ pub struct ApplyResult {
     pub receipt: Receipt,
     /// The noun for its items in messages: `file`, `object`.
     pub item_noun: &'static str,
+    /// The items that the plan deletes, if they are files or objects of a cluster.
+    pub deletions: BTreeSet<String>,
     /// The signed envelope, as stored in the ledger.
     pub envelope: Vec<u8>,
     /// Why it stopped early, outermost cause first; empty if it completed.
@@ -174,11 +179,20 @@ fn conclude(
     })
 }
 
+/// A module or a stack may keep a resource that it loses, so those are left out.
+fn deletions(effect: &Effect) -> BTreeSet<String> {
+    let objects = effect.changes.iter().filter(|change| change.after.is_null());
+    let objects = objects.filter(|_| check::of(&effect.target).writes_objects());
+    let files = effect.files().iter().filter(|file| file.after.is_none());
+    objects.map(|change| change.id.to_string()).chain(files.map(|file| file.path.clone())).collect()
+}
+
 /// Reconstructs the result of an earlier apply that stored its receipt but died before reporting.
 pub fn result_from_receipt(plan: &Plan, receipt: Receipt, envelope: Vec<u8>) -> ApplyResult {
     ApplyResult {
         receipt,
         item_noun: check::of(&plan.document().effect.target).item_noun(),
+        deletions: deletions(&plan.document().effect),
         envelope,
         stop: Vec::new(),
         snippet: String::new(),

@@ -1,4 +1,4 @@
-//! Steps 1 to 6: all checks that work offline and without credentials. Every refusal is collected,
+//! Steps 1 to 6: all checks that need no access to the target. Every refusal is collected,
 //! and the first one determines the exit code.
 
 mod results;

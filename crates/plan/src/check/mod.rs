@@ -121,6 +121,11 @@ pub trait Check: fmt::Debug + Sync {
         false
     }
 
+    /// Whether an apply writes each object itself, and not a file or a request to another program.
+    fn writes_objects(&self) -> bool {
+        false
+    }
+
     /// The noun for one unit of writing, such as `file` or `object`.
     fn item_noun(&self) -> &'static str;
 

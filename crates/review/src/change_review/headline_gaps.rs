@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use countersign_manifest::kustomization::split;
 use countersign_manifest::object::is_manifest_name;
+use countersign_plan::check;
 
 use super::ChangeContext;
 use super::edits::Edit;
@@ -158,6 +159,10 @@ fn are_all_sources(edits: &[Edit], context: ChangeContext<'_>) -> bool {
     context.sources.iter().all(|path| shown.contains(path))
 }
 
+fn is_of_cluster(plan: &PlanChanges<'_>) -> bool {
+    check::of(&plan.page.plan.effect.target).writes_objects()
+}
+
 /// Never claims that nothing changes if a part was not read.
 pub(super) fn without_rows(
     plans: &[PlanChanges<'_>],
@@ -190,6 +195,9 @@ pub(super) fn without_rows(
             vec![Span::text("Only version labels, checksums, defaults or empty fields change.")]
         }
         (false, true) => vec![Span::text("No object changes in "), subject, Span::text(".")],
+        (false, false) if edits.is_empty() && plans.iter().all(is_of_cluster) => {
+            vec![Span::text("Changes no object, and records what the cluster has as applied.")]
+        }
         (false, false) if changes_only_layout(edits, context) => {
             vec![Span::text("Changes only comments or layout, and no rendered object.")]
         }

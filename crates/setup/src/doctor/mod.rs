@@ -22,8 +22,9 @@ use serde::Serialize;
 
 /// Check the set-up of the project, its pipeline and its Git host, and name each fix
 ///
-/// Changes nothing. Exits with 1 if there is a problem. The Git host's settings are read with `gh`
-/// on GitHub, and with COUNTERSIGN_FORGE_TOKEN on GitLab and Gitea.
+/// Changes nothing, and connects to no cluster or account that a target names; `plan` does. Exits
+/// with 1 if there is a problem, and a missing pipeline is one. The Git host's settings are read
+/// with `gh` on GitHub, and with COUNTERSIGN_FORGE_TOKEN on GitLab and Gitea.
 ///
 /// Example: countersign doctor
 #[derive(Debug, Args)]

@@ -25,6 +25,8 @@ use crate::plan_files::restore::restore_if_removed;
 use crate::status::{PlanState, status};
 use crate::targets::connect::{self, ConnectOptions};
 
+const NO_FILE_EDITED: &str = "No file was edited: the plan of a cluster has objects, not files. If Git has their manifests, revert the commit and plan that instead.";
+
 /// Plans the reversal of the plan at `typed`. Also returns notes on what cannot be restored, and
 /// the original plan's digest.
 pub(super) fn plan(
@@ -39,10 +41,7 @@ pub(super) fn plan(
     let applied =
         found.filter(|(one, _)| matches!(one.state, PlanState::Applied | PlanState::NotReady));
     let Some((_, examined)) = applied else {
-        let state = found.map_or("broken", |(one, _)| one.state.word());
-        let message = format!("there is nothing to undo: the plan is {state}, not applied");
-        return Err(WorkflowError::new(Code::NotApplyable, message)
-            .hint("`countersign status` lists the plans that were applied"));
+        return Err(not_applied(found.map_or(PlanState::Broken, |(one, _)| one.state)));
     };
     let document = examined.plan().document();
     let input = examined.plan().digest();
@@ -65,7 +64,10 @@ pub(super) fn plan(
             Ok((plan, notes, input))
         }
         Undo::InvertChanges => {
-            let (plan, notes) = context.undo_objects(examined.plan(), names, session)?;
+            let (plan, mut notes) = context.undo_objects(examined.plan(), names, session)?;
+            if edits_work_tree(context) {
+                notes.push(NO_FILE_EDITED.to_owned());
+            }
             Ok((plan, notes, input))
         }
         Undo::Unsupported(hint) => {
@@ -73,6 +75,22 @@ pub(super) fn plan(
             Err(WorkflowError::new(Code::NotApplyable, message).hint(hint))
         }
     }
+}
+
+fn not_applied(state: PlanState) -> WorkflowError {
+    let label = state.label();
+    if matches!(state, PlanState::Begun | PlanState::Abandoned) {
+        let message = format!("only a complete apply can be undone, and this one is {label}");
+        return WorkflowError::new(Code::NotApplyable, message)
+            .hint("`countersign log` lists what it has written; plan the earlier state of those");
+    }
+    let message = format!("there is nothing to undo: the plan is {label}, not applied");
+    WorkflowError::new(Code::NotApplyable, message)
+        .hint("`countersign status` lists the plans that were applied")
+}
+
+fn edits_work_tree(context: &PlanningContext<'_>) -> bool {
+    matches!(context.args.source, super::PlanSource::Undo { edit: true, .. })
 }
 
 /// Plans restoring the previous file contents. The files must still have the edits of the plan.
@@ -105,8 +123,7 @@ fn plan_file_restore(
         return Err(WorkflowError::new(Code::NotApplyable, "nothing in this plan can be undone")
             .because_all(notes));
     }
-    let put_back = matches!(context.args.source, super::PlanSource::Undo { edit: true, .. })
-        .then(|| edits.clone());
+    let put_back = edits_work_tree(context).then(|| edits.clone());
     let plan = plan_file_edits(names, edits, context, session)?;
     if let (Some(edits), Some(path)) = (put_back, document.effect.target.folder()) {
         write::write_edits(&context.project.join(path), &edits)?;

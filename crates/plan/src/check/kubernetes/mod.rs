@@ -88,6 +88,10 @@ impl super::Check for Check {
         Undo::InvertChanges
     }
 
+    fn writes_objects(&self) -> bool {
+        true
+    }
+
     fn item_noun(&self) -> &'static str {
         "object"
     }
