@@ -25,7 +25,8 @@ use countersign_setup::targets::discovery::Discovery;
 use countersign_setup::targets::init::root_modules::is_module_file;
 use serde_json::json;
 
-use super::{followed_branches, installers, removed_targets};
+use super::followed_branches::{self, Edits};
+use super::{installers, removed_targets};
 
 /// The targets of one side of a change.
 pub(super) struct Side {
@@ -208,10 +209,12 @@ pub(super) fn discover_for_change(
     let differences = checkout.tree().repository().differences(&range.before, &range.after)?;
     let changed: Vec<String> =
         differences.iter().map(|difference| difference.path.clone()).collect();
-    let mut after = Side::discover(checkout, &range.after, &changed, rules, session)?;
+    let edits = Edits { paths: &changed, other_side: Some(&range.before) };
+    let mut after = Side::discover(checkout, &range.after, edits, rules, session)?;
     let orphans = removed_targets::find_orphans(&after, &differences);
     if !orphans.is_empty() {
-        let before = Side::discover(checkout, &range.before, &changed, rules, session)?;
+        let edits = Edits { other_side: Some(&range.after), ..edits };
+        let before = Side::discover(checkout, &range.before, edits, rules, session)?;
         removed_targets::add(&mut after, before, orphans, &differences);
     }
 
@@ -313,7 +316,8 @@ pub(super) fn discover_at(
     rules: &mut Rules,
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let Side { discovery, config, .. } = Side::discover(checkout, commit, &[], rules, session)?;
+    let Side { discovery, config, .. } =
+        Side::discover(checkout, commit, Edits::default(), rules, session)?;
     discovery.survey_error.map_or_else(|| rules.use_targets(config, session), Err)
 }
 
@@ -321,7 +325,7 @@ impl Side {
     fn discover(
         checkout: &Checkout,
         tree: &ObjectId,
-        changed: &[String],
+        edits: Edits<'_>,
         rules: &Rules,
         session: &mut Session<'_>,
     ) -> Result<Self, WorkflowError> {
@@ -332,11 +336,11 @@ impl Side {
         let mut survey = || match rules.has_typed_command() {
             true => Ok(Default::default()),
             false => {
-                let branches = followed_branches::reached_by(tree, changed, &files, repository);
+                let branches = followed_branches::reached_by(tree, edits, &files, repository);
                 survey_tree(checkout.tree(), tree, &branches, session)
             }
         };
-        let discovery = Discovery::of_repository(&files, changed, &mut survey)?;
+        let discovery = Discovery::of_repository(&files, edits.paths, &mut survey)?;
         let default =
             discovery.default_environment(&"prod".parse().map_err(WorkflowError::general)?);
         let tables = discovery.toml(&default, module_tables(&discovery, &default));

@@ -34,6 +34,28 @@ fn a_switch_to_a_branch_that_only_merged_the_commit_has_an_unknown_effect() {
 }
 
 #[test]
+fn so_has_a_patch_that_switches_an_application_from_or_to_such_a_branch() {
+    let plain = "resources: [app.yaml]\n";
+    let patched = format!(
+        "{plain}patches:\n- target: {{kind: Application}}\n  \
+         patch: |\n    - {{op: replace, path: /spec/source/targetRevision, value: main}}\n"
+    );
+    for (old, new) in [(plain, patched.as_str()), (&patched, plain)] {
+        let team = without_project(&[
+            ("root/app.yaml", &application("path: app,\n  targetRevision: live\n  ")),
+            ("root/kustomization.yaml", old),
+            ("app/web.yaml", WEB),
+        ]);
+        team.write("root/kustomization.yaml", new);
+        let text = team.ok(&with_programs(&format!(
+            "git commit -qam switch
+            git update-ref refs/remotes/origin/live {MERGE_OF_HEAD}; cs -q diff HEAD"
+        )));
+        assert!(text.contains("Not "), "{text}");
+    }
+}
+
+#[test]
 fn a_root_chart_has_the_values_of_the_application_further_down_that_installs_it() {
     let named = |name: &str, source: &str| application(source).replace("name: app", name);
     let app = application("path: app, kustomize: {namePrefix: '{{ .Values.prefix }}'}");

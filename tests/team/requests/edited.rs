@@ -19,6 +19,9 @@ fn an_edit_that_leaves_no_manifest_is_refused_with_its_line() {
         assert!(!shop.project.file("plans").exists());
         shop.git(&["checkout", "--quiet", "manifests"]);
     }
+    shop.write("manifests/shop/login.yaml", "kind: Secret\n metadata: {\ndata:\n  a: YQ==\n");
+    shop.project.run(&["plan"]).assert_message(Code::Error, "correct the YAML");
+    std::fs::remove_file(shop.project.file("manifests/shop/login.yaml")).unwrap();
     // Words about Secrets are only words.
     shop.write("manifests/README.md", "No `kind: Secret` here, and no data: values.\n");
     shop.plan(&[]);

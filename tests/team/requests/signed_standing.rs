@@ -87,6 +87,14 @@ fn a_comment_cannot_be_added_to_a_covered_edit_of_a_plain_folder() {
 }
 
 #[test]
+fn a_word_in_a_comment_is_not_called_the_value_of_a_key() {
+    let team = shop_with_standing_approval();
+    rewrite_rules(&team, "(echo '# one'; sed s/web/plain/ base/web.yaml) > manifests/plain.yaml");
+    let edit = "sed -i -e s/:1.0/:1.1/ -e 's/# one/# two/' manifests/plain.yaml; check";
+    team.says(edit, 11, "a word that is not the value of a key changes in line 1");
+}
+
+#[test]
 fn a_queue_can_have_a_bots_edit_and_an_approved_one_in_one_file() {
     let team = shop_with_standing_approval();
     team.ok(
