@@ -184,7 +184,7 @@ fn summary(Audit { tip, rows, not_checked, has_unread_ledger }: &Audit) -> Strin
     if !uncovered.is_empty() && *has_unread_ledger {
         text.push_str("Hint: only the ledger shows what passed under an auto-approval rule, so run this where it can be read\n");
     } else if !uncovered.is_empty() {
-        text.push_str("Hint: an uncovered change stays on record; once it is explained, begin later audits with `--since COMMIT`\n");
+        text.push_str("Hint: the job `merged` of an uncovered change says whether it can still be approved. Otherwise it stays on record; once it is explained, begin later audits with `--since COMMIT`\n");
     }
     if !overdue.is_empty() {
         text.push_str("Hint: `countersign status` says who can review each emergency, and with which command\n");

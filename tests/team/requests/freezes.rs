@@ -78,7 +78,7 @@ fn in_a_freeze_the_verdict_asks_for_what_no_rule_covers() {
     let setup = r#"printf '[requests]\nrecords = "ref"\n' >> countersign.toml"#;
     let office = Office::new("", &[], &format!("{}; {setup}", freeze("staging")));
     office.says("sed -i 's/replicas: 2/replicas: 3/' staging/web.yaml; check || true", 0, "frozen");
-    let verdict = "because no auto-approval rule covers its change of staging";
+    let verdict = "because the check has not auto-approved its change of staging";
     assert!(office.read("../comment").contains(verdict));
     office.says("git clean -qfd; cs status --requests", 0, verdict);
 }

@@ -79,3 +79,29 @@ fn undo_drift_and_reverts_work_without_the_folder() {
     team.says("land; cs audit", 0, "revert");
     assert_eq!(plans(&team), "revert-change revert");
 }
+
+#[test]
+fn a_merged_pull_request_names_its_plans_with_or_without_the_suffix_of_its_change() {
+    let second = "[environments.prod.targets.more]\nkind = \"directory\"\npath = \"more\"\n";
+    let team = Team::new(second, &[("more/b.yaml", &super::team::config_map("b"))]);
+    let refs = r#"printf '\n[requests]\nrecords = "ref"\n' >> countersign.toml"#;
+    super::signed_sources::rewrite_rules(&team, refs);
+    let merge = |branch: &str, edit: &str| {
+        team.ok(&format!(
+            "branch {branch}; {edit}; check || true
+            digests=$(sha256sum plans/*/plan.json | cut -c 1-64 | paste -sd,); git clean -qfd
+            for who in alice bob; do cs approve --pr {branch} --key ../$who --digest $digests; done
+            land; git clean -qfd"
+        ));
+    };
+    merge("one", "sed -i s/one/two/ more/b.yaml");
+    for name in ["one", "one-change", "one-more"] {
+        team.says(&format!("cs status plans/{name}"), 0, "plans/one-more: applied");
+        team.says(&format!("cs review plans/{name}"), 0, "ConfigMap shop/b");
+    }
+    team.says("branch undo; cs plan --undo plans/one --edit; git diff", 0, "+data: {value: one}");
+
+    team.ok("git checkout -q .");
+    merge("both", "sed -i s/value/other/ more/b.yaml manifests/a.yaml");
+    team.says("cs plan --undo plans/both", 16, "plans/both-more");
+}

@@ -34,7 +34,9 @@ fn a_plan_that_only_the_ledger_has_is_found_by_the_name_in_the_log() {
     let name = log.split_whitespace().find(|word| word.starts_with("standing-")).expect(&log);
     team.says(&format!("cs review plans/{name}"), 0, ":1.1");
     team.says(&format!("cs log plans/{name}"), 0, "1 receipt");
+    rewrite_rules(&team, "sed -i 's/replicas: 2/replicas: 3/' manifests/plain.yaml");
     team.says(&format!("branch two; cs plan --undo plans/{name} --edit; git diff"), 0, ":1.0");
+    assert!(team.read("manifests/plain.yaml").contains("replicas: 3"));
     team.ok(&format!("test ! -e plans/{name}"));
     team.says("cs review plans/standing-000000000000", 1, "cannot be opened");
 }

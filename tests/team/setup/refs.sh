@@ -93,6 +93,7 @@ a_rejection_holds_until_its_signer_withdraws_it() {
 
   squash one
   exits 12 merged
+  says "countersign approve --pr 1"
   lacks Receipt:
   exits 0 approve alice one 1
   says "run the job"

@@ -331,14 +331,17 @@ impl MergeJob<'_> {
                 .map_err(|refusal| self.with_later_approval(refusal, since.as_ref(), session))?;
         }
         let mut checked = check(self.inputs(RecordPlace::of(records)), session)?;
-        checked.is_merged_with_ref = records.is_some();
+        checked.merged_with_ref = records.map(Records::request_for_hints);
         let Err(refusal) = checked.verdict().map(drop) else { return Ok(checked) };
         // This rejection is beside no plan, so the plans themselves would pass.
         if let Some(records) = records
             && !records.rejections(tree, trusted)?.is_empty()
         {
             let hint = if self.takes_late_decisions()? {
-                "revert the merge; or the same person withdraws the rejection with `countersign approve --pr NUMBER`, and you run this job again".to_owned()
+                let request = records.request_for_hints();
+                format!(
+                    "revert the merge; or the same person withdraws the rejection with `countersign approve --pr {request}`, and you run this job again"
+                )
             } else {
                 self.revert_or_keep_hint()
             };

@@ -115,8 +115,8 @@ impl InRef<'_> {
             .is_empty()
         {
             return Ok(error
-                .because("its edits are merged, and its records are missing")
-                .hint("the job `merged` says how to approve them afterwards"));
+                .because("it has no edit that the protected branch lacks")
+                .hint("if it is merged, the job `merged` says how to approve it afterwards"));
         }
         let is_fork = RemoteBranches::list(tree)?.all().all(|branch| branch.head != *head);
         Ok(match number.filter(|_| is_fork) {

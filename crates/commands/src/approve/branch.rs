@@ -9,6 +9,7 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
 use super::change::{Batch, Signing};
+use super::left_out;
 use super::sign::sign;
 use super::{
     ApproveRequest, PlanUnderReview, SignedDecision, Unsigned, build_approval, confirm,
@@ -60,7 +61,7 @@ pub(crate) fn approve_pending(
             Ok(desk) if desk.begun => continue,
             Ok(desk) => desk,
             Err(fault) => {
-                session.warn(&format!("{shown} is left out: {}", fault.message()));
+                session.warn(&left_out(&shown, &fault));
                 continue;
             }
         };
@@ -70,7 +71,7 @@ pub(crate) fn approve_pending(
         }
         let against = ensure_approvable(&desk).err().or_else(|| drift_error(&desk, session));
         if let Some(fault) = against {
-            session.warn(&format!("{shown} is left out: {}", fault.message()));
+            session.warn(&left_out(&shown, &fault));
             continue;
         }
         let signer = match person.take() {
@@ -86,7 +87,7 @@ pub(crate) fn approve_pending(
         } else {
             let approval = build_approval(args, &desk, &signer, session)?;
             if let Err(fault) = batch.add(desk, approval) {
-                session.note(&format!("{shown} is left out: {}", fault.message()));
+                session.note(&left_out(&shown, &fault));
             }
         }
         person = Some(signer);

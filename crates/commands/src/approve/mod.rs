@@ -166,6 +166,12 @@ pub fn approve(
 /// A plan's folder, and the digest that the person has reviewed elsewhere.
 type NamedPlan = (PathBuf, Option<Digest>);
 
+/// Says why a plan is not signed with the others.
+fn left_out(plan: &str, refusal: &WorkflowError) -> String {
+    let reasons = [&[refusal.message().to_owned()], refusal.causes()].concat();
+    format!("{plan} is left out: {}", reasons.join(": "))
+}
+
 /// Signs all of these plans or none. Returns their folders and the new signatures.
 fn approve_named(
     plans: &[NamedPlan],

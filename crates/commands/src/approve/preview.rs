@@ -12,6 +12,7 @@ use countersign_review::html::PolicySources;
 use super::beside::ensure_not_too_late;
 use super::briefing::Briefing;
 use super::decision_store::DecisionStore;
+use super::left_out;
 use super::opened::{OpenedRequest, SinceSignature};
 use super::request::sort_plans;
 use super::{ApproveRequest, PlanUnderReview, Question, confirm};
@@ -85,7 +86,7 @@ pub fn review(
         let OpenedRequest { plans, refusals, briefing, since } =
             OpenedRequest::new(&origin, request, &mut read, person, trusted, session);
         for (plan, refusal) in refusals {
-            gaps.push(format!("{plan} is left out: {}", refusal.message()));
+            gaps.push(left_out(&plan, &refusal));
         }
         Ok(RequestReview {
             request: request.clone(),

@@ -8,6 +8,7 @@ use super::beside::ensure_not_too_late;
 use super::branch::{confirm_and_sign, has_signed};
 use super::change::Batch;
 use super::decision_store::DecisionStore;
+use super::left_out;
 use super::opened::{OpenedRequest, examine};
 use super::{
     ApproveOutcome, ApproveRequest, PlanUnderReview, SignedDecision, build_approval,
@@ -93,7 +94,7 @@ fn approve_plans(
             .map_or(Ok(Vec::new()), |(_, refusal)| Err(refusal));
     }
     for (shown, refusal) in refusals {
-        session.warn(&format!("{shown} is left out: {}", refusal.message()));
+        session.warn(&left_out(&shown, &refusal));
     }
     confirm_and_sign(args, batch, person, session)
 }

@@ -370,7 +370,8 @@ fn lack_of_exemption(
     let text = if has_sign_from {
         format!("it brings plan {}, and a plan is always signed", plan.document().proposal.name)
     } else if has_rules {
-        format!("no auto-approval rule covers its change of {place}")
+        // A rule may cover the edits, and a plan that the pull request has committed still decides.
+        format!("the check has not auto-approved its change of {place}")
     } else {
         format!("it changes {place}, where every change is signed")
     };

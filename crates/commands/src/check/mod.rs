@@ -49,8 +49,8 @@ pub struct PullRequestCheck {
     pub found: RequestCheck,
     /// What `--pr` takes for the pull request, if its plans are in its ref. Hints then name no directory.
     pub request_with_ref: Option<String>,
-    /// Whether it is merged, with its plans in a ref. No checkout has their directories.
-    pub(crate) is_merged_with_ref: bool,
+    /// What `--pr` takes, if it is merged with its plans in a ref. No checkout has their directories.
+    pub(crate) merged_with_ref: Option<String>,
     /// Who must sign, and who has. Only the job of a pull request finds that out.
     pub briefing: Briefing,
     /// The folder of plans, as the user would type it.
@@ -89,7 +89,7 @@ pub fn check(
     Ok(PullRequestCheck {
         found,
         request_with_ref: None,
-        is_merged_with_ref: false,
+        merged_with_ref: None,
         briefing: Briefing::default(),
         plans_folder: plans_folder(session)?,
     })

@@ -138,8 +138,8 @@ impl PullRequestCheck {
 
     /// What `--pr` takes, if the next step is about the pull request. A merged one can only be signed.
     fn request_to_name(&self, refusal: &Refusal) -> Option<&str> {
-        let is_signed_late = self.is_merged_with_ref && refusal.awaits_approvals();
-        self.request_with_ref.as_deref().or(is_signed_late.then_some("NUMBER"))
+        let merged = self.merged_with_ref.as_deref().filter(|_| refusal.awaits_approvals());
+        self.request_with_ref.as_deref().or(merged)
     }
 
     /// With a placeholder, unless the job knows its pull request.

@@ -48,8 +48,7 @@ pub fn open(
         true => session.directory.clone(),
         false => session.path(folder),
     };
-    let hint =
-        "name a plan or its directory, such as plans/scale-web; `countersign status` lists them";
+    let hint = "name a plan or its directory, such as plans/scale-web; `countersign status` lists the open ones, and `countersign log` the applied ones";
     let folder =
         files::open_folder(&path).map_err(|error| WorkflowError::from(error).hint(hint))?;
     let limit = u64::try_from(limit).unwrap_or(u64::MAX);

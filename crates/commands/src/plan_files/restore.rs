@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use countersign_change::request::{RecordSet, RemovedPlan, removed_plans};
+use countersign_change::request::{RecordSet, RemovedPlan, WorkTree, removed_plans};
 use countersign_gate::request::is_name_of_automatic_plan;
+use countersign_project::config::Limits;
 use countersign_project::files::Scratch;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_verify::change::NAME_SUFFIX;
 use countersign_verify::records::{PLAN_FILE, PLANS};
 
 use super::folder::{self, PlanFolder};
@@ -21,6 +23,42 @@ pub(crate) struct RestoredPlan {
     /// Where it would be in the project.
     place: String,
     _files: Scratch,
+}
+
+/// The plans that paths name, each once. A change stands for its plans, also once only the records
+/// branch has it.
+pub(crate) fn plans_named_by(
+    typed: &[PathBuf],
+    trusted: Option<&Trusted>,
+    session: &Session<'_>,
+) -> Result<Vec<PathBuf>, WorkflowError> {
+    let limit = trusted.map_or(Limits::default(), |trusted| trusted.config.limits).max_plan_bytes;
+    let has_records = trusted.is_some_and(|trusted| trusted.config.keeps_records_in_refs());
+    let mut plans = Vec::new();
+    for path in typed {
+        let recorded = if has_records { plans_of_recorded_change(path, session)? } else { None };
+        plans.extend(match recorded {
+            Some(recorded) => recorded,
+            None => folder::with_plans_of_changes(std::slice::from_ref(path), limit, session)?,
+        });
+    }
+    let mut seen = BTreeSet::new();
+    plans.retain(|path| seen.insert(path.clone()));
+    Ok(plans)
+}
+
+/// The `-change` may be left out, as in `plans/pr-12-BRANCH`, unless a plan has that name.
+fn plans_of_recorded_change(
+    typed: &Path,
+    session: &Session<'_>,
+) -> Result<Option<Vec<PathBuf>>, WorkflowError> {
+    let Some(name) = name_if_missing(typed, session) else { return Ok(None) };
+    let Some((tree, found)) = find_in_git(&[name.clone(), name + NAME_SUFFIX], session)? else {
+        return Ok(None);
+    };
+    let names = RecordSet::committed(&tree, &found.last_commit).plans_signed_in(&found.name)?;
+    let plans = session.project()?.join(PLANS);
+    Ok(Some(names.iter().map(|name| plans.join(name)).collect()))
 }
 
 /// Opens a plan for reading. If it is a recorded one, its folder lasts as long as the returned copy.
@@ -85,19 +123,29 @@ fn restore_from_git(
     session: &Session<'_>,
 ) -> Result<Option<RestoredPlan>, WorkflowError> {
     let Some(name) = name_if_missing(typed, session) else { return Ok(None) };
-    let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else { return Ok(None) };
-    let Some(head) = tree.repository().head()? else { return Ok(None) };
-    let mut removed = removed_plans(&tree, &head)?;
-    // Pulling the protected branch does not bring the records branch along.
-    if removed.iter().all(|plan| plan.name != name) && history::fetch_if_used(&tree, &head).is_ok()
-    {
-        removed = removed_plans(&tree, &head)?;
-    }
-    let Some(plan) = find_named(&name, &removed) else { return Ok(None) };
+    let Some((tree, plan)) = find_in_git(&[name], session)? else { return Ok(None) };
     let (files, place) =
         (checkout::temp_folder("base", session)?, format!("{PLANS}/{}", plan.name));
     RecordSet::committed(&tree, &plan.last_commit).export(&plan.name, &files)?;
     Ok(Some(RestoredPlan { path: files.path().join(&place), place, _files: files }))
+}
+
+/// The removed or recorded plan with the first of these names that fits any.
+fn find_in_git(
+    names: &[String],
+    session: &Session<'_>,
+) -> Result<Option<(WorkTree, RemovedPlan)>, WorkflowError> {
+    let Ok(tree) = checkout::open(checkout::LOCAL_TIMEOUT, session) else { return Ok(None) };
+    let Some(head) = tree.repository().head()? else { return Ok(None) };
+    let mut removed = removed_plans(&tree, &head)?;
+    // Pulling the protected branch does not bring the records branch along.
+    if removed.iter().all(|plan| !names.contains(&plan.name))
+        && history::fetch_if_used(&tree, &head).is_ok()
+    {
+        removed = removed_plans(&tree, &head)?;
+    }
+    let found = names.iter().find_map(|name| find_named(name, &removed)).cloned();
+    Ok(found.map(|plan| (tree, plan)))
 }
 
 /// The newest plan of a name. Its `pr-NUMBER-` may be left out, unless several pull requests would fit.

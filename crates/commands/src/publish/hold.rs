@@ -76,7 +76,7 @@ impl Cause {
         let until = end_of_freeze(&check).filter(|_| is_uncovered);
         let check = PullRequestCheck {
             request_with_ref: None,
-            is_merged_with_ref: false,
+            merged_with_ref: None,
             briefing: Default::default(),
             found: check,
             plans_folder: "plans".into(),

@@ -160,7 +160,8 @@ impl RunnerCheckout {
     ) -> Result<Attestations, WorkflowError> {
         let rejections = Vec::from_iter(beside.rejections(&self.tree, trusted)?.into_values());
         if !rejections.is_empty() {
-            return Err(explain_rejections(&rejections, "`countersign approve --pr NUMBER`"));
+            let approve = format!("`countersign approve --pr {}`", beside.request_for_hints());
+            return Err(explain_rejections(&rejections, &approve));
         }
         let records = RecordSet::new(&self.tree, &self.head, beside)?;
         Ok(records.plan_files(name, trusted)?.attestations)

@@ -15,7 +15,7 @@ use countersign_project::workflow_error::WorkflowError;
 use crate::Session;
 use crate::plan_files::folder::{self, PlanFolder};
 use crate::plan_files::receipts::was_applied;
-use crate::plan_files::restore::open_even_if_recorded;
+use crate::plan_files::restore::{open_even_if_recorded, plans_named_by};
 use crate::rules::rule_history::rules_before;
 
 /// A plan, with its verdict and approvals if available.
@@ -47,7 +47,7 @@ pub fn review(
     let trusted = session.trusted(false);
     let most = trusted.as_ref().map_or(Limits::default(), |trusted| trusted.config.limits);
     let mut found = Vec::with_capacity(plans.len());
-    for typed in &folder::with_plans_of_changes(plans, most.max_plan_bytes, session)? {
+    for typed in &plans_named_by(plans, trusted.as_ref().ok(), session)? {
         let (folder, recorded) = match &trusted {
             Ok(trusted) => open_even_if_recorded(typed, trusted, session)?,
             Err(_) => (folder::open(typed, most.max_plan_bytes, session)?, None),

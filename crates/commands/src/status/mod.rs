@@ -22,9 +22,9 @@ use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::outstanding::{BEGUN_IN_PIPELINE, ProtectedBranch, new_plan_hint};
 use crate::plan_files::applied::{self, attempt_outcome};
+use crate::plan_files::changed_files;
 use crate::plan_files::receipts::{self, Receipts};
-use crate::plan_files::restore::open_even_if_recorded;
-use crate::plan_files::{changed_files, folder};
+use crate::plan_files::restore::{open_even_if_recorded, plans_named_by};
 use crate::rules::rule_history::rules_before;
 
 /// The message for a project without plans.
@@ -160,8 +160,7 @@ pub fn status(
     let applied::Plans { mut applied, not_ready, mut open } = match plans {
         [] => applied::split(&trusted, session)?,
         some => {
-            let open =
-                folder::with_plans_of_changes(some, trusted.config.limits.max_plan_bytes, session)?;
+            let open = plans_named_by(some, Some(&trusted), session)?;
             applied::Plans { open, ..applied::Plans::default() }
         }
     };

@@ -172,6 +172,7 @@ pub enum Undo {
 
 impl Undo {
     /// For targets that are built from files in Git.
-    pub const REVERT_COMMIT: Self =
-        Self::Unsupported("revert the commit that it came with, then run `countersign plan`");
+    pub const REVERT_COMMIT: Self = Self::Unsupported(
+        "revert its edits with `git revert --no-commit COMMIT`, then run `countersign plan` or open a pull request",
+    );
 }

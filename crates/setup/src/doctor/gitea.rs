@@ -38,7 +38,7 @@ pub(super) fn check(
         is_set(main, "block_admin_merge_override") || is_set(main, "apply_to_admins");
     findings.require(
         at(main, "/enable_push") == false && binds_admins,
-        "nobody bypasses the check",
+        "nobody bypasses the rules of the branch",
         "somebody can bypass the check",
         again,
     );

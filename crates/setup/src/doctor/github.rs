@@ -44,7 +44,7 @@ pub(super) fn check(
         );
         findings.require(
             bypassers(api, checks)?.is_empty(),
-            "nobody bypasses the check",
+            "nobody bypasses the rules of the branch",
             "somebody can bypass the check",
             again,
         );

@@ -61,7 +61,7 @@ pub(super) fn check(
     };
     findings.require(
         only_level_pushes(branch, 0)?,
-        "nobody bypasses the check",
+        "nobody bypasses the rules of the branch",
         "somebody can bypass the check",
         again,
     );

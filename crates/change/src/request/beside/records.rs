@@ -191,6 +191,15 @@ impl Records {
         Ok(decisions)
     }
 
+    /// The number of their pull request, or the placeholder `NUMBER` unless there is exactly one.
+    pub fn request_for_hints(&self) -> String {
+        let requests = self.files.keys().filter_map(|path| Some(split_request_path(path)?.0));
+        match Vec::from_iter(BTreeSet::from_iter(requests)).as_slice() {
+            [request] if request.parse::<u64>().is_ok() => (*request).to_owned(),
+            _ => "NUMBER".to_owned(),
+        }
+    }
+
     /// The valid rejections of whole pull requests, by their paths in the project.
     ///
     /// # Errors

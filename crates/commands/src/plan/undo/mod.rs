@@ -5,7 +5,7 @@ mod field_edits;
 mod object;
 pub(crate) mod restore;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use countersign_change::request::{ProposalMetadata, edit_proposal};
 use countersign_core::document::exit_code::Code;
@@ -13,15 +13,17 @@ use countersign_core::document::ids::Digest;
 use countersign_manifest::document::effect::FileChange;
 use countersign_manifest::document::operation::Consent;
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_plan::Plan;
 use countersign_plan::check::{self, Undo};
-use countersign_plan::{Plan, rebase};
 use countersign_project::secrets::manifest_files;
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
 
 use super::{PlanningContext, write};
 use crate::Session;
 use crate::plan_files::merged_edit::merged_edit;
-use crate::plan_files::restore::restore_if_removed;
+use crate::plan_files::restore::{plans_named_by, restore_if_removed};
 use crate::status::{PlanState, status};
 use crate::targets::connect::{self, ConnectOptions};
 
@@ -34,6 +36,7 @@ pub(super) fn plan(
     context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
+    let typed = &only_plan_of(typed, &context.trusted, session)?;
     let restored = restore_if_removed(typed, session)?;
     let folder = restored.as_ref().map_or(typed, |restored| &restored.path);
     let found = status(&[folder.to_owned()], session)?;
@@ -77,6 +80,24 @@ pub(super) fn plan(
     }
 }
 
+/// The plan that a path names, which may be that of a change.
+fn only_plan_of(
+    typed: &Path,
+    trusted: &Trusted,
+    session: &Session<'_>,
+) -> Result<PathBuf, WorkflowError> {
+    let plans = plans_named_by(&[typed.to_owned()], Some(trusted), session)?;
+    if let [plan] = plans.as_slice() {
+        return Ok(plan.clone());
+    }
+    let names = Vec::from_iter(plans.iter().map(|plan| shell_quote(&plan.display().to_string())));
+    Err(WorkflowError::new(
+        Code::NotApplyable,
+        "an undo reverses one plan, and this change has several",
+    )
+    .hint(format!("name one of them: {}", names.join(", "))))
+}
+
 fn not_applied(state: PlanState) -> WorkflowError {
     let label = state.label();
     if matches!(state, PlanState::Begun | PlanState::Abandoned) {
@@ -102,7 +123,7 @@ fn plan_file_restore(
 ) -> Result<(Plan, Vec<String>), WorkflowError> {
     let mut notes = Vec::new();
     let mut edits = Vec::new();
-    let may_be_rebased = rebase::may_be_carried_over(document);
+    let is_of_edits = document.proposal.edit().is_some();
     for file in document.effect.files() {
         if manifest_files::has_placeholders(file) {
             notes.push(format!(
@@ -111,7 +132,7 @@ fn plan_file_restore(
             ));
             continue;
         }
-        let merged = if may_be_rebased {
+        let merged = if is_of_edits {
             merged_edit(file, document, &context.project, &context.trusted.config)
         } else {
             None
