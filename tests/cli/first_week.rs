@@ -129,7 +129,7 @@ fn common_slips_work_or_name_the_right_command() {
 
     shop.run(&["status", "piped"]).exits(0).prints("plans/piped: waiting for approvals");
     shop.run(&["-C", "manifests", "review", "piped"]).exits(0).prints("replicas  3 -> 5");
-    shop.run(&["review", "other"]).exits(1).says(&["`countersign status` lists the open ones"]);
+    shop.run(&["review", "other"]).exits(1).says(&["`countersign status` lists them"]);
     let approved =
         shop.run(&["-q", "approve", "piped", "--digest", &shop.digest("piped")]).exits(0);
     assert!(!approved.stdout.contains("Next"), "{approved:?}");

@@ -98,10 +98,15 @@ fn a_merged_pull_request_names_its_plans_with_or_without_the_suffix_of_its_chang
     for name in ["one", "one-change", "one-more"] {
         team.says(&format!("cs status plans/{name}"), 0, "plans/one-more: applied");
         team.says(&format!("cs review plans/{name}"), 0, "ConfigMap shop/b");
+        team.says(&format!("cs log {name}"), 0, "1 receipt");
     }
+    // A plan in the work tree comes first, from any directory.
+    let local = "branch local; sed -i s/two/six/ more/b.yaml; cs plan --name one; cd more";
+    team.says(&format!("{local}; cs review plans/one"), 0, "six");
+    team.ok("git checkout -q .");
     team.says("branch undo; cs plan --undo plans/one --edit; git diff", 0, "+data: {value: one}");
 
     team.ok("git checkout -q .");
     merge("both", "sed -i s/value/other/ more/b.yaml manifests/a.yaml");
-    team.says("cs plan --undo plans/both", 16, "plans/both-more");
+    team.says("cs plan --undo plans/both", 1, "plans/both-more");
 }

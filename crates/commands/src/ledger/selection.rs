@@ -105,7 +105,7 @@ impl LedgerSelection {
     }
 
     /// The same for an approver, who may have no credentials for a bucket or a cluster. A shared ledger
-    /// that cannot be reached gets a warning: the apply checks all that the ledger would tell here.
+    /// that cannot be reached gets a warning: only an apply decides whether approvals are used up.
     ///
     /// # Errors
     /// Any other [`LedgerError`], with its code.

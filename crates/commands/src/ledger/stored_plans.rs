@@ -10,6 +10,8 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::{Digest, Label};
 use countersign_gate::ClearedPlan;
 use countersign_ledger::{Ledger, MAX_STORED_BYTES, StoredPlan, StoredReceipt};
+use countersign_manifest::document::basis::Basis;
+use countersign_manifest::document::receipt::Receipt;
 use countersign_project::attestations::{Attestations, changes_naming};
 use countersign_project::files::{self, Mode};
 use countersign_project::workflow_error::WorkflowError;
@@ -51,27 +53,24 @@ pub(crate) fn store(
     ledger.store_plan(&stored).map_err(WorkflowError::from)
 }
 
-/// The names under which a ledger keeps the plans of these receipts.
-///
-/// # Errors
-/// The ledger cannot be read.
+/// The names under which a ledger keeps the plans of these receipts. A plan that cannot be read has
+/// none; `audit` reports it.
 pub(crate) fn names_of<'r>(
     receipts: impl IntoIterator<Item = &'r StoredReceipt>,
     ledger: &Ledger,
-) -> Result<BTreeMap<Digest, Label>, WorkflowError> {
+) -> BTreeMap<Digest, Label> {
     let statements = receipts.into_iter().map(|receipt| &receipt.statement);
     let plans: BTreeSet<Digest> = statements
         .filter(|statement| statement.predicate.basis.is_some())
         .map(|statement| statement.plan)
         .collect();
-    let mut names = BTreeMap::new();
-    for batch in Vec::from_iter(plans).chunks(BATCH) {
-        names.extend(ledger.stored_plans(batch)?.into_iter().map(|plan| (plan.plan, plan.name)));
-    }
-    Ok(names)
+    let plans = Vec::from_iter(plans);
+    let stored =
+        plans.chunks(BATCH).flat_map(|batch| ledger.stored_plans(batch).unwrap_or_default());
+    stored.map(|stored| (stored.plan, stored.name)).collect_map()
 }
 
-/// The applied plan of this name, from any ledger of the project.
+/// The plan of this name that the job of a merge has made and applied, from any ledger of the project.
 ///
 /// # Errors
 /// A ledger cannot be read.
@@ -79,14 +78,21 @@ pub(crate) fn find_named(
     name: &str,
     session: &mut Session<'_>,
 ) -> Result<Option<StoredPlan>, WorkflowError> {
+    // Such a name ends with the start of the id of its merge.
+    let id_start = name.rsplit('-').next().unwrap_or(name);
+    let is_of_merge = |receipt: &Receipt| {
+        let merge = receipt.basis.as_ref().and_then(Basis::merge);
+        let id = merge.map(|merge| merge.approval_id(&receipt.environment, &receipt.target));
+        id.is_some_and(|id| id.as_str().starts_with(id_start))
+    };
     for ledger in available_ledgers(session)? {
         for target in ledger.targets()? {
-            let receipts = ledger.receipts(&target)?;
-            let names = names_of(&receipts, &ledger)?;
-            let mut newest_first = receipts.iter().rev().map(|receipt| receipt.statement.plan);
-            let is_named = |plan: &Digest| names.get(plan).is_some_and(|own| own.as_str() == name);
-            if let Some(plan) = newest_first.find(is_named) {
-                return Ok(ledger.stored_plans(&[plan])?.pop().filter(has_files));
+            let statements = ledger.receipts(&target)?.into_iter().map(|one| one.statement);
+            for statement in statements.rev().filter(|one| is_of_merge(&one.predicate)) {
+                let stored = ledger.stored_plans(&[statement.plan])?.pop().filter(has_files);
+                if stored.as_ref().is_some_and(|stored| stored.name.as_str() == name) {
+                    return Ok(stored);
+                }
             }
         }
     }

@@ -12,15 +12,18 @@ use countersign_core::trust::root::TrustRoot;
 use countersign_ledger::{StoredReceipt, TargetKey};
 use countersign_manifest::document::receipt::Receipt;
 use countersign_project::config::Config;
+use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Style;
 use countersign_review::approvals::DecisionReason;
 use countersign_review::log::{ChainLink, Entry};
+use countersign_verify::change::Change;
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::ledger::stored_plans;
-use crate::plan_files::restore::open_even_if_recorded;
+use crate::plan_files::folder::PlanFolder;
+use crate::plan_files::restore::{only_plan_named_by, open_even_if_recorded};
 use crate::rules::past::Past;
 use reasons::Reasons;
 
@@ -52,8 +55,7 @@ pub fn log(
     session: &mut Session<'_>,
 ) -> Result<Log, WorkflowError> {
     let trusted = session.trusted(false)?;
-    let plan = plan.map(|typed| open_even_if_recorded(typed, &trusted, session)).transpose()?;
-    let plan = plan.map(|(folder, _copy)| folder);
+    let plan = plan.map(|typed| open_logged_plan(typed, &trusted, session)).transpose()?;
     let selection = match &plan {
         Some(plan) => LedgerSelection::for_plan(&plan.bytes),
         None => selection.clone().resolve(&trusted.config)?,
@@ -72,8 +74,27 @@ pub fn log(
             }
         }
     }
-    let stored_names = stored_plans::names_of(receipts.iter().map(|one| &one.receipt), &ledger)?;
+    let stored_names = stored_plans::names_of(receipts.iter().map(|one| &one.receipt), &ledger);
     Ok(Log { receipts, past, stored_names, only })
+}
+
+/// A change has receipts of its own for the paths outside its plans.
+fn open_logged_plan(
+    typed: &Path,
+    trusted: &Trusted,
+    session: &mut Session<'_>,
+) -> Result<PlanFolder, WorkflowError> {
+    let (folder, _copy) = match open_even_if_recorded(typed, trusted, session) {
+        Ok(opened) if !lists_only_plans(&opened.0) => opened,
+        _ => {
+            open_even_if_recorded(&only_plan_named_by(typed, trusted, session)?, trusted, session)?
+        }
+    };
+    Ok(folder)
+}
+
+fn lists_only_plans(folder: &PlanFolder) -> bool {
+    Change::parse(&folder.bytes).is_ok_and(|change| !change.has_other_paths())
 }
 
 fn trust_version(receipt: &Receipt) -> u64 {

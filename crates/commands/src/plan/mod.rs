@@ -101,9 +101,6 @@ pub fn resolve_request(
         replan::read_proposal(typed, &planner.principal, args.requested_by.as_ref(), most, session)
     });
     let mut again = again.transpose()?;
-    if let (Some((asked, _)), Some(name)) = (&mut again, &args.name) {
-        asked.name.clone_from(name);
-    }
     // A plan of edits is recreated from the current files.
     let edits = again
         .as_ref()
@@ -134,6 +131,9 @@ pub fn resolve_request(
             "--base applies only to plans of edited files",
         )
         .hint("leave it out"));
+    }
+    if let (Some((asked, _)), Some(name)) = (&mut again, &args.name) {
+        asked.name.clone_from(name);
     }
     let args = edits.as_ref().unwrap_or(args);
     let args =

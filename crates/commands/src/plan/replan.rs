@@ -64,7 +64,7 @@ pub(crate) fn derived_request(
         && asked.operations.iter().any(|one| one.force == Consent::Allowed);
     Ok(Some(PlanRequest {
         source,
-        name: Some(asked.name.clone()),
+        name: Some(args.name.as_ref().unwrap_or(&asked.name).clone()),
         env: Some(asked.environment.clone()),
         target: Some(asked.target.clone()),
         requested_by: asked.requested_by.clone(),

@@ -38,8 +38,7 @@ pub fn open(
     limit: usize,
     session: &Session<'_>,
 ) -> Result<PlanFolder, WorkflowError> {
-    let named = typed.file_name().is_some_and(|name| name == PLAN_FILE || name == CHANGE_FILE);
-    let folder = if named { typed.parent().unwrap_or(Path::new("")) } else { typed };
+    let folder = without_document(typed);
     let by_name = folder_by_name(folder, session);
     let folder = by_name.as_deref().unwrap_or(folder);
     let typed =
@@ -48,7 +47,8 @@ pub fn open(
         true => session.directory.clone(),
         false => session.path(folder),
     };
-    let hint = "name a plan or its directory, such as plans/scale-web; `countersign status` lists the open ones, and `countersign log` the applied ones";
+    let hint =
+        "name a plan or its directory, such as plans/scale-web; `countersign status` lists them";
     let folder =
         files::open_folder(&path).map_err(|error| WorkflowError::from(error).hint(hint))?;
     let limit = u64::try_from(limit).unwrap_or(u64::MAX);
@@ -101,6 +101,22 @@ pub(crate) fn read_document(folder: &Folder, limit: u64) -> Result<Vec<u8>, File
         Err(error) if error.is_absent() => folder.read_if_exists(CHANGE_FILE, limit)?.ok_or(error),
         read => read,
     }
+}
+
+/// The folder of a path that may end in `plan.json` or `change.json`.
+fn without_document(typed: &Path) -> &Path {
+    let is_document =
+        typed.file_name().is_some_and(|name| name == PLAN_FILE || name == CHANGE_FILE);
+    if is_document { typed.parent().unwrap_or(Path::new("")) } else { typed }
+}
+
+/// The name in a path such as `plans/NAME` or `NAME`, if [`open`] finds no such folder.
+pub(super) fn name_if_missing(typed: &Path, session: &Session<'_>) -> Option<String> {
+    let folder = without_document(typed);
+    let (name, path) = (folder.file_name()?, session.path(folder));
+    let is_in_plans = folder.as_os_str() == name || path.parent()?.ends_with("plans");
+    let is_missing = !path.exists() && folder_by_name(folder, session).is_none();
+    (is_in_plans && is_missing).then(|| name.to_string_lossy().into_owned())
 }
 
 /// The project's folder for `NAME` or `plans/NAME`, unless that leads to a plan from the working

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use countersign_change::request::{RecordSet, RemovedPlan, WorkTree, removed_plans};
+use countersign_core::document::exit_code::Code;
 use countersign_gate::request::is_name_of_automatic_plan;
 use countersign_project::config::Limits;
 use countersign_project::files::Scratch;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
+use countersign_review::shell_quote;
 use countersign_verify::change::NAME_SUFFIX;
-use countersign_verify::records::{PLAN_FILE, PLANS};
+use countersign_verify::records::PLANS;
 
 use super::folder::{self, PlanFolder};
 use crate::ledger::stored_plans;
@@ -36,11 +38,16 @@ pub(crate) fn plans_named_by(
     let has_records = trusted.is_some_and(|trusted| trusted.config.keeps_records_in_refs());
     let mut plans = Vec::new();
     for path in typed {
-        let recorded = if has_records { plans_of_recorded_change(path, session)? } else { None };
-        plans.extend(match recorded {
-            Some(recorded) => recorded,
-            None => folder::with_plans_of_changes(std::slice::from_ref(path), limit, session)?,
-        });
+        let Some(name) = folder::name_if_missing(path, session) else {
+            plans.extend(folder::with_plans_of_changes(
+                std::slice::from_ref(path),
+                limit,
+                session,
+            )?);
+            continue;
+        };
+        let recorded = if has_records { plans_of_recorded_change(name, session)? } else { None };
+        plans.extend(recorded.unwrap_or_else(|| vec![path.clone()]));
     }
     let mut seen = BTreeSet::new();
     plans.retain(|path| seen.insert(path.clone()));
@@ -49,16 +56,33 @@ pub(crate) fn plans_named_by(
 
 /// The `-change` may be left out, as in `plans/pr-12-BRANCH`, unless a plan has that name.
 fn plans_of_recorded_change(
-    typed: &Path,
+    name: String,
     session: &Session<'_>,
 ) -> Result<Option<Vec<PathBuf>>, WorkflowError> {
-    let Some(name) = name_if_missing(typed, session) else { return Ok(None) };
     let Some((tree, found)) = find_in_git(&[name.clone(), name + NAME_SUFFIX], session)? else {
         return Ok(None);
     };
     let names = RecordSet::committed(&tree, &found.last_commit).plans_signed_in(&found.name)?;
-    let plans = session.project()?.join(PLANS);
-    Ok(Some(names.iter().map(|name| plans.join(name)).collect()))
+    Ok(Some(names.iter().map(|name| Path::new(PLANS).join(name)).collect()))
+}
+
+/// The plan that a path names, for a command that takes only one. A change that also signs other
+/// paths counts only if it has no plan.
+pub(crate) fn only_plan_named_by(
+    typed: &Path,
+    trusted: &Trusted,
+    session: &Session<'_>,
+) -> Result<PathBuf, WorkflowError> {
+    let mut plans = plans_named_by(&[typed.to_owned()], Some(trusted), session)?;
+    if plans.len() > 1 {
+        plans.retain(|plan| !folder::may_name_change(plan));
+    }
+    if let [plan] = plans.as_slice() {
+        return Ok(plan.clone());
+    }
+    let names = Vec::from_iter(plans.iter().map(|plan| shell_quote(&plan.display().to_string())));
+    Err(WorkflowError::new(Code::Error, "this change has several plans")
+        .hint(format!("name one of them: {}", names.join(", "))))
 }
 
 /// Opens a plan for reading. If it is a recorded one, its folder lasts as long as the returned copy.
@@ -73,7 +97,7 @@ pub(crate) fn open_even_if_recorded(
         Err(error) => error,
     };
     let copy = if trusted.config.keeps_records_in_refs() {
-        let hint = "for the plans of an open pull request, run `countersign status --requests`";
+        let hint = "for the plans of an open pull request, run `countersign status --requests`; `countersign log` names the applied ones";
         restore_if_removed(typed, session)?.ok_or_else(|| missing.hint(hint))?
     } else {
         restore_from_ledger(typed, session)?.ok_or(missing)?
@@ -81,7 +105,7 @@ pub(crate) fn open_even_if_recorded(
     let mut folder = folder::open(&copy.path, limit, session)?;
     // The copy is gone when somebody reads the result.
     folder.raw_path.clone_from(&copy.place);
-    folder.display_path = countersign_review::shell_quote(&copy.place);
+    folder.display_path = shell_quote(&copy.place);
     Ok((folder, Some(copy)))
 }
 
@@ -96,21 +120,12 @@ pub(crate) fn restore_if_removed(
     }
 }
 
-/// The name in a path such as `plans/NAME`, if the work tree lacks that folder.
-fn name_if_missing(typed: &Path, session: &Session<'_>) -> Option<String> {
-    let path = session.path(typed);
-    let folder = if path.ends_with(PLAN_FILE) { path.parent()? } else { &path };
-    if folder.exists() || !folder.parent()?.ends_with(PLANS) {
-        return None;
-    }
-    Some(folder.file_name()?.to_string_lossy().into_owned())
-}
-
 fn restore_from_ledger(
     typed: &Path,
     session: &mut Session<'_>,
 ) -> Result<Option<RestoredPlan>, WorkflowError> {
-    let name = name_if_missing(typed, session).filter(|name| is_name_of_automatic_plan(name));
+    let name =
+        folder::name_if_missing(typed, session).filter(|name| is_name_of_automatic_plan(name));
     let Some(name) = name else { return Ok(None) };
     let Some(stored) = stored_plans::find_named(&name, session)? else { return Ok(None) };
     let files = checkout::temp_folder("base", session)?;
@@ -122,7 +137,7 @@ fn restore_from_git(
     typed: &Path,
     session: &Session<'_>,
 ) -> Result<Option<RestoredPlan>, WorkflowError> {
-    let Some(name) = name_if_missing(typed, session) else { return Ok(None) };
+    let Some(name) = folder::name_if_missing(typed, session) else { return Ok(None) };
     let Some((tree, plan)) = find_in_git(&[name], session)? else { return Ok(None) };
     let (files, place) =
         (checkout::temp_folder("base", session)?, format!("{PLANS}/{}", plan.name));

@@ -173,6 +173,6 @@ pub enum Undo {
 impl Undo {
     /// For targets that are built from files in Git.
     pub const REVERT_COMMIT: Self = Self::Unsupported(
-        "revert its edits with `git revert --no-commit COMMIT`, then run `countersign plan` or open a pull request",
+        "revert its commit on a new branch, then open a pull request or run `countersign plan --base main`",
     );
 }

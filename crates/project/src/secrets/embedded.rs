@@ -4,10 +4,12 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use aho_corasick::{AhoCorasick, MatchKind};
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::Limits;
 use countersign_manifest::read::{self, Document};
 
+use super::names::Sensitivity;
 use super::{Field, values};
 
 /// How often a string may be inside a string. Each level is parsed again.
@@ -17,8 +19,15 @@ const MAX_DEPTH: usize = 3;
 pub(super) fn find(text: &str) -> Vec<Range<usize>> {
     let mut lines = BTreeSet::new();
     collect_lines(text, MAX_DEPTH, &mut lines);
-    let copies = lines.iter().flat_map(|line| text.match_indices(line.as_str()));
-    copies.map(|(start, line)| start..start + line.len()).collect()
+    if lines.is_empty() {
+        return Vec::new();
+    }
+    let search = AhoCorasick::builder().match_kind(MatchKind::LeftmostLongest).build(&lines);
+    match search {
+        Ok(search) => search.find_iter(text).map(|copy| copy.range()).collect(),
+        // There are too many lines to tell them from the rest.
+        Err(_) => Vec::from_iter(std::iter::once(0..text.len())),
+    }
 }
 
 fn collect_lines(text: &str, depth: usize, lines: &mut BTreeSet<String>) {
@@ -34,7 +43,12 @@ fn collect_lines(text: &str, depth: usize, lines: &mut BTreeSet<String>) {
             // A value with escapes is written in another way than it is parsed.
             let written = written_text(&plain, &document, field).unwrap_or_default();
             let found = written.lines().map(|line| line.trim().trim_matches(['"', '\'']));
-            lines.extend(found.filter(|line| values::is_distinctive(line)).map(str::to_owned));
+            // A reference, such as `${PASSWORD}`, tells a reviewer where the value comes from.
+            let is_secret = |line: &&str| {
+                values::is_distinctive(line)
+                    && values::is_secret(Sensitivity::Certain, field.name(), line)
+            };
+            lines.extend(found.filter(is_secret).map(str::to_owned));
         });
     }
 }
@@ -94,8 +108,12 @@ mod tests {
     }
 
     #[test]
-    fn other_objects_stay_visible() {
-        let source = "kind: ConfigMap\nmetadata: {name: Secret}\ndata: {a: blue-horse}\n";
-        assert_eq!(masked(source), source);
+    fn other_objects_and_references_stay_visible() {
+        for source in [
+            "kind: ConfigMap\nmetadata: {name: Secret}\ndata: {a: blue-horse}\n",
+            "kind: Secret\nmetadata: {name: a}\nstringData:\n  a: ${DB_PASSWORD}\n",
+        ] {
+            assert_eq!(masked(source), source);
+        }
     }
 }

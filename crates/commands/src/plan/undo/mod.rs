@@ -5,7 +5,7 @@ mod field_edits;
 mod object;
 pub(crate) mod restore;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use countersign_change::request::{ProposalMetadata, edit_proposal};
 use countersign_core::document::exit_code::Code;
@@ -16,14 +16,12 @@ use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::Plan;
 use countersign_plan::check::{self, Undo};
 use countersign_project::secrets::manifest_files;
-use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_review::shell_quote;
 
 use super::{PlanningContext, write};
 use crate::Session;
 use crate::plan_files::merged_edit::merged_edit;
-use crate::plan_files::restore::{plans_named_by, restore_if_removed};
+use crate::plan_files::restore::{only_plan_named_by, restore_if_removed};
 use crate::status::{PlanState, status};
 use crate::targets::connect::{self, ConnectOptions};
 
@@ -36,7 +34,7 @@ pub(super) fn plan(
     context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
-    let typed = &only_plan_of(typed, &context.trusted, session)?;
+    let typed = &only_plan_named_by(typed, &context.trusted, session)?;
     let restored = restore_if_removed(typed, session)?;
     let folder = restored.as_ref().map_or(typed, |restored| &restored.path);
     let found = status(&[folder.to_owned()], session)?;
@@ -80,30 +78,13 @@ pub(super) fn plan(
     }
 }
 
-/// The plan that a path names, which may be that of a change.
-fn only_plan_of(
-    typed: &Path,
-    trusted: &Trusted,
-    session: &Session<'_>,
-) -> Result<PathBuf, WorkflowError> {
-    let plans = plans_named_by(&[typed.to_owned()], Some(trusted), session)?;
-    if let [plan] = plans.as_slice() {
-        return Ok(plan.clone());
-    }
-    let names = Vec::from_iter(plans.iter().map(|plan| shell_quote(&plan.display().to_string())));
-    Err(WorkflowError::new(
-        Code::NotApplyable,
-        "an undo reverses one plan, and this change has several",
-    )
-    .hint(format!("name one of them: {}", names.join(", "))))
-}
-
 fn not_applied(state: PlanState) -> WorkflowError {
     let label = state.label();
     if matches!(state, PlanState::Begun | PlanState::Abandoned) {
         let message = format!("only a complete apply can be undone, and this one is {label}");
-        return WorkflowError::new(Code::NotApplyable, message)
-            .hint("`countersign log` lists what it has written; plan the earlier state of those");
+        return WorkflowError::new(Code::NotApplyable, message).hint(
+            "the target may have a part of it: plan the earlier state of its files or objects",
+        );
     }
     let message = format!("there is nothing to undo: the plan is {label}, not applied");
     WorkflowError::new(Code::NotApplyable, message)
