@@ -1,6 +1,8 @@
 //! Merges data files. Each is nested under its folder path, no two may set the same value, and an
 //! override of a built-in setting must match its name and type.
 
+use std::collections::BTreeMap;
+
 use countersign_manifest::diagnostic::Problem;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -34,7 +36,7 @@ pub(super) fn merge(files: &[DataFile]) -> Result<Value, Vec<Problem>> {
         .iter()
         .find(|file| file.builtin)
         .and_then(|file| file.value.get(SETTINGS)?.as_object().cloned());
-    let mut overridden: Map<String, Value> = Map::new();
+    let mut overridden = BTreeMap::new();
     for file in files {
         let mut value = file.value.clone();
         if let (Some(known), false) = (&settings, file.builtin)
@@ -48,16 +50,16 @@ pub(super) fn merge(files: &[DataFile]) -> Result<Value, Vec<Problem>> {
         }
     }
     if let Some(Value::Object(settings)) = whole.get_mut(SETTINGS) {
-        settings.extend(overridden);
+        settings.extend(overridden.into_iter().map(|(name, (value, _file))| (name, value)));
     }
     if problems.is_empty() { Ok(Value::Object(whole)) } else { Err(problems) }
 }
 
-fn override_settings(
-    file: &DataFile,
+fn override_settings<'f>(
+    file: &'f DataFile,
     set: Value,
     known: &Map<String, Value>,
-    overridden: &mut Map<String, Value>,
+    overridden: &mut BTreeMap<String, (Value, &'f DataFile)>,
     problems: &mut Vec<Problem>,
 ) {
     let Value::Object(set) = set else {
@@ -83,8 +85,9 @@ fn override_settings(
             problems.push(Problem::in_file(&file.file, 0, message));
             continue;
         }
-        if overridden.insert(name.clone(), value).is_some() {
-            let message = format!("setting `{name}` is set by more than one file");
+        if let Some((_, first)) = overridden.insert(name.clone(), (value, file)) {
+            let message =
+                format!("setting `{name}` is set by more than one file: also by {}", first.file);
             problems.push(Problem::in_file(&file.file, 0, message).hint("keep one of them"));
         }
     }

@@ -14,7 +14,6 @@ use countersign_project::custody::masked::Masker;
 use countersign_project::secrets::{Field, values};
 use serde_json::Value;
 
-use super::built::is_application;
 use super::inline_secrets::InlineSecrets;
 use super::source_diffs::PLACEHOLDERS;
 use super::span::{Line, Span};
@@ -61,10 +60,8 @@ impl PageMasker {
     pub(super) fn change(&self, change: &Change) -> Change {
         let [before, after] = [&change.before, &change.after].map(|side| {
             // A review keeps the result, and most objects have no secret.
-            let masked = match is_application(&change.id) {
-                true => self.data.mask_value(&self.inline_secrets.hide(side, &self.data)),
-                false => self.data.mask_value(side),
-            };
+            let masked =
+                self.data.mask_value(&self.inline_secrets.hide(&change.id, side, &self.data));
             if masked == **side { side.clone() } else { masked.into() }
         });
         Change { before, after, ..change.clone() }

@@ -127,7 +127,7 @@ fn settings_are_overridden_by_name_and_type_or_not_at_all() {
     ]);
     let twice =
         load_bundle(true, &[BundleFolder::for_plans("p", open_folder(files.path()).unwrap())]);
-    assert!(twice.unwrap_err().to_string().contains("more than one file"));
+    assert!(twice.unwrap_err().to_string().contains("more than one file: also by "));
 }
 
 #[test]

@@ -164,6 +164,47 @@ fn a_comment_hides_an_inline_value_that_becomes_a_secret() {
 }
 
 #[test]
+fn a_comment_hides_a_secret_in_the_other_inputs_of_an_application() {
+    let template = "apiVersion: v1\nkind: Secret\nmetadata: {name: web}\nstringData: {a: {{ .Values.word }} }\n";
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}\n\
+        spec:\n  chart: {spec: {chart: web, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}\n";
+    let values = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: values, namespace: shop}\n\
+        data:\n  values.yaml: |\n    size: small\n    word: CANARY-old\n";
+    let from_map =
+        format!("{release}  valuesFrom: [{{kind: ConfigMap, name: values}}]\n---\n{values}");
+    let inner = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {name: inner, namespace: flux-system}\n\
+        spec:\n  path: inner\n  prune: true\n  sourceRef: {kind: GitRepository, name: flux-system}\n";
+    let variable = format!(
+        "{inner}  postBuild:\n    substitute:\n      SIZE: small\n      WORD: CANARY-old\n"
+    );
+    let patch = format!(
+        "{inner}  patches:\n  - target: {{kind: Secret}}\n    patch: |\n      # small\n      \
+         - {{op: replace, path: /stringData/a, value: CANARY-old}}\n"
+    );
+    let edit = "sed -i 's/CANARY-old/CANARY-new/; s/small/large/' app/web.yaml";
+    let move_into_release = "echo '{}' > web/values.yaml
+        printf '  values:\\n    size: large\\n    word: CANARY-old\\n' >> app/web.yaml";
+    for (manifest, edit) in [
+        (from_map.as_str(), edit),
+        (&from_map, "sed -i s/small/large/ app/web.yaml"),
+        (&variable, edit),
+        (&patch, edit),
+        (release, move_into_release),
+    ] {
+        let team = without_project(&[
+            ("cluster/app.yaml", FLUX),
+            ("app/web.yaml", manifest),
+            ("inner/a.yaml", &template.replace("{{ .Values.word }}", "'${WORD:=a}'")),
+            ("web/Chart.yaml", CHART),
+            ("web/values.yaml", "word: CANARY-old\n"),
+            ("web/templates/a.yaml", template),
+        ]);
+        let comment = team.ok(&with_programs(&format!("{edit}; cs -q diff -o markdown")));
+        assert!(comment.contains("large") && !comment.contains("CANARY"), "{comment}");
+    }
+}
+
+#[test]
 fn a_secret_inside_another_object_or_in_values_is_hidden_in_a_comment() {
     let secret = "{apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {greeting: CANARY-horse, type: git}}";
     let holder = format!(

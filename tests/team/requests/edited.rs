@@ -69,3 +69,11 @@ fn a_later_edit_has_a_plan_of_its_own() {
         &format!("{FLAGS} was edited again since").replace("manifests/", ""),
     );
 }
+
+#[test]
+fn a_plan_that_needs_a_role_that_nobody_has_asks_for_no_approval() {
+    let policy = "package db\nrequire_approval contains {\"role\": \"dba\", \"count\": 1, \"msg\": \"data\"}\n";
+    let team = super::team::Team::new("", &[("policies/db.rego", policy)]);
+    let text = team.says("sed -i s/one/two/ manifests/a.yaml; cs plan", 0, "cannot be approved");
+    assert!(text.contains("nobody") && !text.contains("countersign approve"), "{text}");
+}

@@ -54,7 +54,7 @@ use countersign_change::request::{OTHER_FILES_TARGET, RULES_TARGET};
 use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_gate::policy::live_text::{StorablePlan, withhold_live_text};
-use countersign_gate::{OfflineChecks, evaluate_policies, freeze, required_quorum};
+use countersign_gate::{OfflineChecks, Refusal, evaluate_policies, freeze, required_quorum};
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::Plan;
 use countersign_project::config::Config;
@@ -400,13 +400,19 @@ impl<'a> PlanningContext<'a> {
                 .hint("fix the policies, then `countersign policy check` the plan")
         })?;
         let signed = write::has_decisions(root, &plan).then(|| examine(project, &plan, session));
+        let mut quorum_fault = None;
         let (verdict, quorum) = match signed {
             Some(Some(examined)) => {
                 (examined.verdict().cloned().unwrap_or(verdict), examined.quorum().cloned())
             }
             None if args.detail.is_some() => {
-                let quorum = required_quorum(&plan, &rules_before(plan.bytes(), trusted), &verdict);
-                (verdict, quorum.ok())
+                match required_quorum(&plan, &rules_before(plan.bytes(), trusted), &verdict) {
+                    Ok(quorum) => (verdict, Some(quorum)),
+                    Err(error) => {
+                        quorum_fault = Some(Refusal::Quorum(Box::new(error)));
+                        (verdict, None)
+                    }
+                }
             }
             Some(None) | None => (verdict, None),
         };
@@ -414,7 +420,17 @@ impl<'a> PlanningContext<'a> {
         notes.extend(render_note(plan.document(), session));
         let frozen = freeze::refusal(&plan, None, &trusted.config, session.now(), || None);
         notes.extend(frozen.as_ref().map(freeze_notice));
-        done.plans.push(CreatedPlan { place: shown, plan, written, verdict, quorum, notes });
+        notes.extend(quorum_fault.as_ref().map(crate::review::view::unapprovable_note));
+        let has_next_step = quorum_fault.is_none();
+        done.plans.push(CreatedPlan {
+            place: shown,
+            plan,
+            written,
+            verdict,
+            quorum,
+            notes,
+            has_next_step,
+        });
         Ok(())
     }
 }

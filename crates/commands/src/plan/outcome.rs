@@ -24,6 +24,8 @@ pub struct CreatedPlan {
     pub(super) verdict: Verdict,
     /// Who has signed it and who must, if that is known.
     pub(super) quorum: Option<QuorumStatus>,
+    /// False if one of the notes says what to do instead.
+    pub(super) has_next_step: bool,
     pub(super) notes: Vec<String>,
 }
 
@@ -78,7 +80,7 @@ impl PlanOutcome {
                 verdict: Some(&created.verdict),
                 approvals: approvals.as_ref(),
                 notes: &created.notes,
-                ..Page::new(&created.plan, Some(&created.place))
+                ..Page::new(&created.plan, created.has_next_step.then_some(&created.place))
             })
             .collect();
         if !pages.is_empty() {

@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Decision;
+use countersign_core::error_chain;
 use countersign_core::trust::quorum::QuorumStatus;
-use countersign_gate::{CheckedApproval, OfflineChecks};
+use countersign_gate::{CheckedApproval, OfflineChecks, Refusal};
 use countersign_manifest::document::basis::Basis;
 use countersign_manifest::document::planner::PlannerPredicate;
 use countersign_project::trusted::Trusted;
@@ -34,8 +35,9 @@ impl<'e> PageData<'e> {
             Some(IgnoredApproval { file: weighed.name.clone(), because })
         };
         let set_aside = examined.approvals().iter().filter_map(aside).collect();
-        let notes =
+        let mut notes =
             [examined.plan().risk_notes(), &provenance(examined), &basis(examined)].concat();
+        notes.extend(quorum_fault(examined).map(unapprovable_note));
         Self {
             examined,
             quorum: examined.quorum().cloned(),
@@ -99,12 +101,23 @@ impl<'e> PageData<'e> {
             assessments: plan.assessments(),
             verdict: self.examined.verdict(),
             approvals: standing,
-            folder: place.filter(|_| !self.is_unsigned()),
+            folder: place.filter(|_| !self.is_unsigned() && quorum_fault(self.examined).is_none()),
             in_pull_request: false,
             draft: None,
             notes: &self.notes,
         }
     }
+}
+
+/// The reason why the quorum cannot be counted, if there is one.
+fn quorum_fault(examined: &OfflineChecks) -> Option<&Refusal> {
+    examined.refusals().iter().find(|refusal| matches!(refusal, Refusal::Quorum(_)))
+}
+
+/// Takes the place of the next step, where no approval can help.
+pub(crate) fn unapprovable_note(refusal: &Refusal) -> String {
+    let cause = error_chain::to_line(refusal);
+    format!("It cannot be approved: {cause}. Next: {}.", refusal.hint())
 }
 
 /// Describes the model's input, if the plan came from `countersign ask`.
