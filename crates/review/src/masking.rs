@@ -60,8 +60,7 @@ impl PageMasker {
     pub(super) fn change(&self, change: &Change) -> Change {
         let [before, after] = [&change.before, &change.after].map(|side| {
             // A review keeps the result, and most objects have no secret.
-            let masked =
-                self.data.mask_value(&self.inline_secrets.hide(&change.id, side, &self.data));
+            let masked = self.inline_secrets.mask(&change.id, side, &self.data);
             if masked == **side { side.clone() } else { masked.into() }
         });
         Change { before, after, ..change.clone() }

@@ -181,12 +181,24 @@ fn a_comment_hides_a_secret_in_the_other_inputs_of_an_application() {
         "{inner}  patches:\n  - target: {{kind: Secret}}\n    patch: |\n      # small\n      \
          - {{op: replace, path: /stringData/a, value: CANARY-old}}\n"
     );
+    let on_next_line = from_map.replace("word: ", "word: |-\n      ");
+    let quoted = from_map.replace(
+        "|\n    size: small\n    word: CANARY-old",
+        "\"word: CANARY-old\\n\"\n  size: small",
+    );
+    let with_inner_secret = format!(
+        "{from_map}  more: |\n    kind: Secret\n    metadata: {{name: a}}\n    stringData:\n      \
+         a: CANARY-old\n      b: |\n        CANARY-old-block\n"
+    );
     let edit = "sed -i 's/CANARY-old/CANARY-new/; s/small/large/' app/web.yaml";
     let move_into_release = "echo '{}' > web/values.yaml
         printf '  values:\\n    size: large\\n    word: CANARY-old\\n' >> app/web.yaml";
     for (manifest, edit) in [
         (from_map.as_str(), edit),
         (&from_map, "sed -i s/small/large/ app/web.yaml"),
+        (&on_next_line, edit),
+        (&quoted, edit),
+        (&with_inner_secret, edit),
         (&variable, edit),
         (&patch, edit),
         (release, move_into_release),
@@ -202,6 +214,21 @@ fn a_comment_hides_a_secret_in_the_other_inputs_of_an_application() {
         let comment = team.ok(&with_programs(&format!("{edit}; cs -q diff -o markdown")));
         assert!(comment.contains("large") && !comment.contains("CANARY"), "{comment}");
     }
+}
+
+#[test]
+fn a_hidden_line_beside_an_edit_hides_no_other_line_with_its_key() {
+    let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\n\
+        data:\n  limits: |\n    value: {{ .Values.size }}000\n";
+    let values = "size: 3\nenv:\n- name: DB_PASSWORD\n  value: CANARY-horse\n";
+    let files = [
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", values),
+        ("web/templates/a.yaml", template),
+    ];
+    let edit = "sed -i s/3/4/ web/values.yaml; cs -q diff -o markdown";
+    let comment = without_project(&files).ok(&with_programs(edit));
+    assert!(comment.contains("4000") && !comment.contains("CANARY"), "{comment}");
 }
 
 #[test]

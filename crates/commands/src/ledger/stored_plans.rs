@@ -53,8 +53,8 @@ pub(crate) fn store(
     ledger.store_plan(&stored).map_err(WorkflowError::from)
 }
 
-/// The names under which a ledger keeps the plans of these receipts. A plan that cannot be read has
-/// none; `audit` reports it.
+/// The names under which a ledger keeps the plans of these receipts. A batch that cannot be read gives
+/// no names; `audit` reports its plans.
 pub(crate) fn names_of<'r>(
     receipts: impl IntoIterator<Item = &'r StoredReceipt>,
     ledger: &Ledger,

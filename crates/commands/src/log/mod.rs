@@ -17,13 +17,12 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_review::Style;
 use countersign_review::approvals::DecisionReason;
 use countersign_review::log::{ChainLink, Entry};
-use countersign_verify::change::Change;
 
 use crate::Session;
 use crate::ledger::selection::LedgerSelection;
 use crate::ledger::stored_plans;
-use crate::plan_files::folder::PlanFolder;
-use crate::plan_files::restore::{only_plan_named_by, open_even_if_recorded};
+use crate::plan_files::folder::{PlanFolder, may_name_change};
+use crate::plan_files::restore::{only_plan, open_even_if_recorded, plans_named_by};
 use crate::rules::past::Past;
 use reasons::Reasons;
 
@@ -84,17 +83,12 @@ fn open_logged_plan(
     trusted: &Trusted,
     session: &mut Session<'_>,
 ) -> Result<PlanFolder, WorkflowError> {
-    let (folder, _copy) = match open_even_if_recorded(typed, trusted, session) {
-        Ok(opened) if !lists_only_plans(&opened.0) => opened,
-        _ => {
-            open_even_if_recorded(&only_plan_named_by(typed, trusted, session)?, trusted, session)?
-        }
+    let plans = plans_named_by(&[typed.to_owned()], Some(trusted), session)?;
+    let plan = match plans.iter().find(|plan| may_name_change(typed) && may_name_change(plan)) {
+        Some(change) => change.clone(),
+        None => only_plan(plans)?,
     };
-    Ok(folder)
-}
-
-fn lists_only_plans(folder: &PlanFolder) -> bool {
-    Change::parse(&folder.bytes).is_ok_and(|change| !change.has_other_paths())
+    Ok(open_even_if_recorded(&plan, trusted, session)?.0)
 }
 
 fn trust_version(receipt: &Receipt) -> u64 {

@@ -66,14 +66,9 @@ fn plans_of_recorded_change(
     Ok(Some(names.iter().map(|name| Path::new(PLANS).join(name)).collect()))
 }
 
-/// The plan that a path names, for a command that takes only one. A change that also signs other
+/// One of the plans that a path names, for a command that takes only one. A change that also signs other
 /// paths counts only if it has no plan.
-pub(crate) fn only_plan_named_by(
-    typed: &Path,
-    trusted: &Trusted,
-    session: &Session<'_>,
-) -> Result<PathBuf, WorkflowError> {
-    let mut plans = plans_named_by(&[typed.to_owned()], Some(trusted), session)?;
+pub(crate) fn only_plan(mut plans: Vec<PathBuf>) -> Result<PathBuf, WorkflowError> {
     if plans.len() > 1 {
         plans.retain(|plan| !folder::may_name_change(plan));
     }

@@ -173,6 +173,6 @@ pub enum Undo {
 impl Undo {
     /// For targets that are built from files in Git.
     pub const REVERT_COMMIT: Self = Self::Unsupported(
-        "revert its commit on a new branch, then open a pull request or run `countersign plan --base main`",
+        "revert its commit on a new branch, then open a pull request or run `countersign plan --base BRANCH` with the protected branch",
     );
 }

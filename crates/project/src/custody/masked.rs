@@ -157,13 +157,24 @@ impl Masker {
 
     /// Masks the strings and numbers of an object.
     pub fn mask_value(&self, object: &Value) -> Value {
+        self.mask_value_and(object, |_, _| Vec::new())
+    }
+
+    /// The same, and hides the ranges that `more` finds in the text of a string or number.
+    pub fn mask_value_and(
+        &self,
+        object: &Value,
+        more: impl Fn(&Field<'_>, &str) -> Vec<Range<usize>>,
+    ) -> Value {
         let (mut object, detector, known) = (object.clone(), self.detector(), self.known());
         let Ok(()) = Field::replace_scalars::<Infallible>(&mut object, |field, value| {
             let Some(text) = value.as_str() else {
-                let is_secret = value.is_number() && detector.hides_number(field);
+                let is_secret = value.is_number()
+                    && (detector.hides_number(field)
+                        || !more(field, &value.to_string()).is_empty());
                 return Ok(is_secret.then(|| self.placeholder(&value.to_string())));
             };
-            let found = [detector.find(field, text), known.find(text)].concat();
+            let found = [detector.find(field, text), known.find(text), more(field, text)].concat();
             Ok((!found.is_empty()).then(|| self.hide(text, found).0))
         });
         object

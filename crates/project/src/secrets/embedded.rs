@@ -9,7 +9,6 @@ use countersign_core::document::ids::Pointer;
 use countersign_manifest::Limits;
 use countersign_manifest::read::{self, Document};
 
-use super::names::Sensitivity;
 use super::{Field, values};
 
 /// How often a string may be inside a string. Each level is parsed again.
@@ -34,7 +33,8 @@ fn collect_lines(text: &str, depth: usize, lines: &mut BTreeSet<String>) {
     if depth == 0 || !text.contains("Secret") || !text.contains("kind") {
         return;
     }
-    let plain = blank_template_actions(text);
+    // Most templates parse without their actions. JSON has no such pair of opening braces.
+    let plain = values::blank_between(text, "{{", "}}");
     for document in read::documents(&plain, &Limits::default()).unwrap_or_default() {
         Field::ROOT.for_each_scalar(&document.value, &mut |field, value| {
             if field.secret_around().is_none() {
@@ -43,12 +43,8 @@ fn collect_lines(text: &str, depth: usize, lines: &mut BTreeSet<String>) {
             // A value with escapes is written in another way than it is parsed.
             let written = written_text(&plain, &document, field).unwrap_or_default();
             let found = written.lines().map(|line| line.trim().trim_matches(['"', '\'']));
-            // A reference, such as `${PASSWORD}`, tells a reviewer where the value comes from.
-            let is_secret = |line: &&str| {
-                values::is_distinctive(line)
-                    && values::is_secret(Sensitivity::Certain, field.name(), line)
-            };
-            lines.extend(found.filter(is_secret).map(str::to_owned));
+            lines
+                .extend(found.filter(|line| values::is_written_in_secret(line)).map(str::to_owned));
         });
     }
 }
@@ -60,21 +56,6 @@ fn written_text<'t>(text: &'t str, document: &Document, field: &Field<'_>) -> Op
         node = node.child(&segment)?.0;
     }
     text.get(node.span.clone())
-}
-
-/// Puts spaces in place of each `{{ … }}`, so that most templates parse. JSON has no such pair of
-/// opening braces.
-fn blank_template_actions(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once("{{")
-        && let Some((action, behind)) = after.split_once("}}")
-    {
-        plain.push_str(before);
-        plain.push_str(&" ".repeat(action.len() + "{{}}".len()));
-        rest = behind;
-    }
-    plain + rest
 }
 
 #[cfg(test)]
@@ -94,10 +75,12 @@ mod tests {
             r#"{"kind": "Secret", "metadata": {"labels": {}}, "data": {"a": "HIDE"}}"#,
             "{{- if .on }}\nkind: Secret\nmetadata:\n  name: {{ .name }}-a\ndata:\n  a: HIDE\n  \
              b: {{ .Values.second | b64enc }}\n{{- end }}\n",
-            "copy: HIDE\nextra:\n- |\n  kind: Secret\n  metadata: {name: a}\n  data: {a: HIDE}\n",
+            "copy: HIDE\nextra:\n- |\n  kind: Secret\n  metadata: {name: a}\n  data: {a: 'HIDE'}\n",
         ] {
-            let hidden = masked(&source.replace("HIDE", "blue-horse"));
-            assert_eq!(hidden, source.replace("HIDE", "*"));
+            for value in ["blue-horse", "/services/T01/horse", "${ENV}-blue-horse", "(blue-horse)"]
+            {
+                assert_eq!(masked(&source.replace("HIDE", value)), source.replace("HIDE", "*"));
+            }
         }
     }
 
@@ -111,7 +94,7 @@ mod tests {
     fn other_objects_and_references_stay_visible() {
         for source in [
             "kind: ConfigMap\nmetadata: {name: Secret}\ndata: {a: blue-horse}\n",
-            "kind: Secret\nmetadata: {name: a}\nstringData:\n  a: ${DB_PASSWORD}\n",
+            "kind: Secret\nmetadata: {name: a}\nstringData:\n  a: ${DB_PASSWORD}\n  b: <path:prod/db#admin>\n",
         ] {
             assert_eq!(masked(source), source);
         }

@@ -151,10 +151,9 @@ impl<'a> Field<'a> {
     }
 
     /// Whether this is a value of a Secret inside another object, as in the `extraObjects` of a chart.
-    /// It also holds words such as `git`, whose copies must stay visible.
     fn declares_secret(&self, text: &str) -> bool {
         self.secret_around().is_some_and(|secret| secret.parent.is_some())
-            && values::is_distinctive(text)
+            && values::is_written_in_secret(text)
     }
 
     /// The password in an argument of a program such as `mysql`.
@@ -209,18 +208,14 @@ impl<'a> Detector<'a> {
         if self.is_exempt(field) {
             return Vec::new();
         }
-        let is_declared = field.declares_secret(text);
-        let sensitivity = if is_declared { Sensitivity::Certain } else { self.sensitivity(field) };
-        self.find_as(sensitivity, field, text)
+        if field.declares_secret(text) {
+            return vec![range_of(text, text)];
+        }
+        self.find_undeclared(field, text)
     }
 
-    fn find_as(
-        &self,
-        sensitivity: Sensitivity,
-        field: &Field<'_>,
-        text: &str,
-    ) -> Vec<Range<usize>> {
-        let named = secret_part(sensitivity, field.name, text);
+    fn find_undeclared(&self, field: &Field<'_>, text: &str) -> Vec<Range<usize>> {
+        let named = secret_part(self.sensitivity(field), field.name, text);
         match named.or_else(|| field.password_argument(text)) {
             Some(secret) => vec![range_of(text, secret)],
             None => {
@@ -248,7 +243,7 @@ impl<'a> Detector<'a> {
             let mut ranges = self.find(field, text);
             // A part of such a value, as the password of a URL, may have copies of its own.
             if !ranges.is_empty() && field.declares_secret(text) {
-                ranges.extend(self.find_as(self.sensitivity(field), field, text));
+                ranges.extend(self.find_undeclared(field, text));
                 ranges.dedup();
             }
             let found = ranges.into_iter().filter_map(|range| text.get(range));

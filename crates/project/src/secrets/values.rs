@@ -122,6 +122,33 @@ pub fn is_distinctive(secret: &str) -> bool {
     secret.len() >= if is_mixed { 6 } else { 8 } && !is_common(secret) && !mask::is_mask(secret)
 }
 
+/// Whether a value of a Secret inside another object is worth hiding. A Secret also holds words such as
+/// `git`, whose copies must stay visible, and references, which tell a reviewer where a value comes from.
+pub(super) fn is_written_in_secret(text: &str) -> bool {
+    let mut rest = text.trim().to_owned();
+    for (open, close) in
+        [("{{", "}}"), ("${", "}"), ("$(", ")"), ("<path:", ">"), ("<hidden ", ">")]
+    {
+        rest = blank_between(&rest, open, close);
+    }
+    rest.retain(|letter| letter != ' ');
+    is_distinctive(&rest) && !RULES.values.references.has_prefix_of(text)
+}
+
+/// Puts spaces in place of each part from `open` to `close`, so that the rest keeps its positions.
+pub(super) fn blank_between(text: &str, open: &str, close: &str) -> String {
+    let mut plain = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once(open)
+        && let Some((inner, behind)) = after.split_once(close)
+    {
+        plain.push_str(before);
+        plain.push_str(&" ".repeat(open.len() + inner.len() + close.len()));
+        rest = behind;
+    }
+    plain + rest
+}
+
 /// Whether a value is one that sops has encrypted.
 pub fn is_sops_ciphertext(text: &str) -> bool {
     let inner = text.strip_prefix("ENC[AES256_GCM,").and_then(|rest| rest.strip_suffix(']'));

@@ -21,7 +21,7 @@ use countersign_project::workflow_error::WorkflowError;
 use super::{PlanningContext, write};
 use crate::Session;
 use crate::plan_files::merged_edit::merged_edit;
-use crate::plan_files::restore::{only_plan_named_by, restore_if_removed};
+use crate::plan_files::restore::{only_plan, plans_named_by, restore_if_removed};
 use crate::status::{PlanState, status};
 use crate::targets::connect::{self, ConnectOptions};
 
@@ -34,7 +34,7 @@ pub(super) fn plan(
     context: &PlanningContext<'_>,
     session: &mut Session<'_>,
 ) -> Result<(Plan, Vec<String>, Digest), WorkflowError> {
-    let typed = &only_plan_named_by(typed, &context.trusted, session)?;
+    let typed = &only_plan(plans_named_by(&[typed.to_owned()], Some(&context.trusted), session)?)?;
     let restored = restore_if_removed(typed, session)?;
     let folder = restored.as_ref().map_or(typed, |restored| &restored.path);
     let found = status(&[folder.to_owned()], session)?;
