@@ -294,7 +294,7 @@ fn a_branch_that_moved_meanwhile_gets_nothing_and_neither_does_the_ledger() {
     for words in [
         "nothing was committed; the files are written in this checkout only [apply_failed_clean]",
         "branch main did not take the commit; neither it nor the ledger was changed",
-        "check out the current tip of the branch, then `countersign apply plans/scale-web --resume --commit`",
+        "check out the current tip of the branch, then `countersign apply plans/scale-web --resume --commit --trusted .`",
     ] {
         assert!(ended.stderr.contains(words), "no {words:?} in {ended:#?}");
     }
@@ -388,7 +388,10 @@ fn an_apply_that_stopped_half_way_commits_nothing_and_is_ended_from_a_fresh_clon
     let (code, told) = world.in_process(&line, clock);
     assert_eq!(code, Code::ApplyPartial, "{told}");
     assert!(told.contains("because the apply is partial"), "{told}");
-    assert!(told.contains("`countersign apply plans/scale-web --resume --commit`"), "{told}");
+    assert!(
+        told.contains("`countersign apply plans/scale-web --resume --commit --trusted .`"),
+        "{told}"
+    );
     assert_eq!(world.head("main"), before);
     assert!(world.alice("countersign log").stdout.contains("PARTIAL"));
     world.alice("git clone -q \"file://$HOME/../shop.git\" ../fresh");
