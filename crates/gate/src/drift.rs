@@ -9,6 +9,7 @@ use countersign_core::document::ids::Digest;
 use countersign_core::error_chain::to_line;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::built::marks::with_marks_of;
+use countersign_plan::unblock::Obstacle;
 use countersign_plan::{Plan, Risk, live_text, rebase};
 use countersign_policy::verdict::{ApprovalRequirement, Finding, Verdict};
 use countersign_project::trusted::Trusted;
@@ -18,7 +19,7 @@ use flate2::read::{ZlibDecoder, ZlibEncoder};
 use crate::acceptance::AcceptedDenials;
 use crate::observe::{self, ObserveError, PlanError, Preview, RiskIncrease, RiskMonitor};
 use crate::policy::evaluate::{WorkerLimits, evaluate_own_rules, evaluate_plan};
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, StaleCause};
 
 /// A signed plan that still fits its target.
 #[derive(Debug)]
@@ -235,6 +236,13 @@ fn ensure_same_effect(
         return Err(Refusal::Unreadable(unread));
     }
     let mut differences = observe::differences(then, now);
+    let obstacles = Obstacle::all_of(&now.effect);
+    let is_admitted =
+        !obstacles.contains(&Obstacle::Quota) && !obstacles.contains(&Obstacle::Denied);
+    if !differences.is_empty() && !is_admitted {
+        let cause = StaleCause::NotAdmitted;
+        return Err(Refusal::Stale { plan: signed.digest(), differences, cause });
+    }
     if differences.is_empty() {
         // Only a project's own policies can find something in the text that a plan withholds.
         let verdict = if live_text::is_withheld_from(&then.effect) && then.effect == now.effect {
@@ -334,7 +342,7 @@ fn plan_error_to_refusal(plan: Digest, error: PlanError) -> Refusal {
 }
 
 pub(crate) fn stale(plan: Digest, differences: Vec<String>) -> Refusal {
-    Refusal::Stale { plan, differences, readable: true }
+    Refusal::Stale { plan, differences, cause: StaleCause::Changed }
 }
 
 fn observe_error_to_refusal(plan: Digest, error: ObserveError) -> Refusal {
@@ -344,6 +352,7 @@ fn observe_error_to_refusal(plan: Digest, error: ObserveError) -> Refusal {
     if !error.is_state_conflict() {
         return Refusal::Unobservable(Box::new(error));
     }
-    let readable = error.is_operation_error();
-    Refusal::Stale { plan, differences: error.lines(), readable }
+    let cause =
+        if error.is_operation_error() { StaleCause::Changed } else { StaleCause::Unreadable };
+    Refusal::Stale { plan, differences: error.lines(), cause }
 }

@@ -38,7 +38,7 @@ pub use key_recovery::is_key_recovery;
 pub use pipeline::is_shared_planner;
 pub use planner::verify_planner;
 pub use quorum::{quorum_class, required_quorum};
-pub use refusal::{Refusal, Refusals};
+pub use refusal::{Refusal, Refusals, StaleCause};
 pub use scope::check_trust_root;
 pub use signed_receipt::verify_receipt;
 pub use submission::{Author, Submission};

@@ -158,8 +158,18 @@ fn a_quota_that_was_added_refuses_what_was_planned() {
     project.quota();
     project.creation_refuses(
         13,
-        &["cannot be changed any more as planned: denied: ", "exceeded quota: few"],
+        &[
+            "cannot be changed any more as planned: denied: ",
+            "exceeded quota: few",
+            "the approvals still hold",
+        ],
     );
+
+    project
+        .admin()
+        .delete(&format!("{}/few", project.namespace.path("resourcequotas")), &json!({}));
+    project.until_dry(&project.map("probe", &json!({"a": "1"})), |status, _| status < 300);
+    project.apply().exits(0);
 }
 
 #[test]

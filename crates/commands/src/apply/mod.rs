@@ -26,7 +26,7 @@ use countersign_core::error_chain;
 use countersign_core::trust::quorum::Editors;
 use countersign_core::trust::sign::Sign as _;
 use countersign_gate::apply::{AbandonRequest, ApplyContext, ApplyError, ApplyResult, Report};
-use countersign_gate::{AuthorizeInputs, Refusal, Submission, apply as writer};
+use countersign_gate::{AuthorizeInputs, Refusal, StaleCause, Submission, apply as writer};
 use countersign_ledger::{EarlyApply, LedgerError};
 use countersign_manifest::document::receipt::{Outcome, Receipt};
 use countersign_plan::Plan;
@@ -348,7 +348,9 @@ fn refusal_error(
     shown: &str,
 ) -> WorkflowError {
     let error = refusal.to_error(shown);
-    if args.saved_plan.is_some() && matches!(refusal, Refusal::Stale { readable: true, .. }) {
+    if args.saved_plan.is_some()
+        && matches!(refusal, Refusal::Stale { cause: StaleCause::Changed, .. })
+    {
         return explain_stale_saved_plan(&error, name);
     }
     if matches!(refusal, Refusal::NothingBegun) && !args.resume {

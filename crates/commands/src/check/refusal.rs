@@ -6,11 +6,11 @@ use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::document::statement::Approval;
 use countersign_core::trust::quorum::QuorumStatus;
-use countersign_gate::Refusal;
 use countersign_gate::request::{
     AuthorDoubt, ExaminedPlan, Mergeable, Objection, PlanObjection, UncoveredFile,
 };
 use countersign_gate::standing::StandingError;
+use countersign_gate::{Refusal, StaleCause};
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::{Untrusted, shell_quote};
 
@@ -87,7 +87,7 @@ impl PullRequestCheck {
             {
                 refusal.to_error(&shown).hint(format!("{AUTHORS_DO_NOT_COUNT}: ask somebody else"))
             }
-            PlanObjection::Refused(refusal @ Refusal::Stale { readable: true, .. }) => {
+            PlanObjection::Refused(refusal @ Refusal::Stale { cause: StaleCause::Changed, .. }) => {
                 match saved {
                     Some(saved) => explain_stale_saved_plan(&refusal.to_error(&shown), &saved.name),
                     None if is_of_edits => explain_stale_edits(refusal, &shown),
@@ -249,7 +249,7 @@ fn explain_for_ref(refusal: &Refusal, request: &str, folder: &str) -> WorkflowEr
     let error = WorkflowError::from_error(refusal.code(), refusal).because_all(refusal.details());
     if matches!(refusal, Refusal::BelowQuorum(_)) {
         error.hint(format!("an approver runs `countersign approve --pr {request}`"))
-    } else if matches!(refusal, Refusal::Stale { readable: true, .. }) {
+    } else if matches!(refusal, Refusal::Stale { cause: StaleCause::Changed, .. }) {
         error.hint("have it planned again: run this check again, or for a root module the job `modules`")
             .hint(format!("if the branch has committed the plan, run `countersign plan --again {folder}`"))
     } else if refusal.awaits_approvals() || refusal.is_freeze() {

@@ -3,7 +3,7 @@
 use countersign_core::trust::quorum::QuorumError;
 use countersign_plan::{OpenError, unblock};
 
-use super::Refusal;
+use super::{Refusal, StaleCause};
 
 impl Refusal {
     /// What to do next; `{plan}` stands for the plan's folder, and `{rules}` for those that deny it.
@@ -87,10 +87,13 @@ impl Refusal {
             Self::ClockBehind { .. } => {
                 "correct this machine's clock, then apply again; if it is correct, the last applier's clock was ahead: correct that one, and apply after the time it recorded"
             }
-            Self::Stale { readable: true, .. } => {
+            Self::Stale { cause: StaleCause::Changed, .. } => {
                 "run `countersign plan --again {plan}`, then ask for new approvals: the old ones do not carry over"
             }
-            Self::Stale { readable: false, .. } => {
+            Self::Stale { cause: StaleCause::NotAdmitted, .. } => {
+                "try again once the quota or policy admits it: the approvals still hold. Or plan a change that the cluster admits"
+            }
+            Self::Stale { cause: StaleCause::Unreadable, .. } => {
                 "fix what cannot be read there, then apply again; the approvals still hold"
             }
             Self::OtherTarget(error) | Self::Unobservable(error) if !error.hint().is_empty() => {

@@ -21,6 +21,17 @@ use thiserror::Error;
 
 use crate::policy::evaluate::PolicyError;
 
+/// Why a target no longer produces a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StaleCause {
+    /// It has changed, so it takes a new plan.
+    Changed,
+    /// It cannot be read.
+    Unreadable,
+    /// A quota, webhook or admission policy refuses a change now, and would refuse a new plan too.
+    NotAdmitted,
+}
+
 /// A reason to refuse a plan.
 #[derive(Debug, Error)]
 pub enum Refusal {
@@ -200,8 +211,8 @@ pub enum Refusal {
         plan: Digest,
         /// Descriptions of the differences. Never empty.
         differences: Vec<String>,
-        /// Whether the target could be read. If not, planning again will fail too.
-        readable: bool,
+        /// Decides whether planning again helps.
+        cause: StaleCause,
     },
     /// The connected target is not the pinned one.
     #[error(

@@ -96,7 +96,7 @@ pub(super) fn verify_unused(
     checks.refusals.extend(refusals);
     if !checks.plan.understated().is_empty() {
         let differences = checks.plan.understated().to_vec();
-        let stale = Refusal::Stale { plan: digest, differences, readable: true };
+        let stale = crate::drift::stale(digest, differences);
         match last_attempt() {
             None => checks.refusals.insert(stale_position, stale),
             // It may be finished in spite of a higher class: half of it is no safer.
