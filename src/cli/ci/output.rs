@@ -9,7 +9,7 @@ use countersign_commands::review::view::PageData;
 use countersign_commands::session::masker;
 use countersign_commands::standing::manage;
 use countersign_core::document::exit_code::Code;
-use countersign_gate::request::{ExaminedPlan, Mergeable, RequestCheck, UncoveredFile};
+use countersign_gate::request::{ExaminedPlan, RequestCheck, UncoveredFile};
 use countersign_manifest::document::basis::{Basis, Emergency};
 use countersign_project::custody::masked::{Masked, Masker};
 use countersign_project::files::{self, Mode};
@@ -61,7 +61,7 @@ pub(super) fn write_error(
     session: &mut Session<'_, '_>,
 ) -> Result<(), WorkflowError> {
     let masker = &masker::for_context(session);
-    let mut text = format!("{COMMENT_MARK}\n{}", heading(Err(error), masker));
+    let mut text = format!("{COMMENT_MARK}\n{}", heading_of_refusal(error, masker));
     for line in error.causes().iter().chain(error.hints()).take(MAX_LISTED) {
         text.push_str(&format!("- {}\n", prose(line, masker)));
     }
@@ -156,7 +156,10 @@ fn render_verdict(
     };
     let is_up_to_people = verdict.is_some() && signers::is_up_to_people(checked);
     if !is_up_to_people {
-        text.push_str(&heading(result.as_ref(), masker));
+        text.push_str(&match &result {
+            Ok(_) => heading_of_pass(checked),
+            Err(refusal) => heading_of_refusal(refusal, masker),
+        });
         text.push_str(&uncovered_table(&coverage.uncovered, masker));
         let mut reasons =
             Vec::from_iter(coverage.unplanned.iter().map(|name| unplanned_message(name)));
@@ -304,11 +307,14 @@ fn standing_notices(checked: &RequestCheck, masker: &Masker) -> String {
     text
 }
 
-/// The verdict.
-fn heading(verdict: Result<&Mergeable<'_>, &WorkflowError>, masker: &Masker) -> String {
-    let Err(refusal) = verdict else {
-        return "**This pull request may be merged.**\n\n".to_owned();
-    };
+/// A comment stays after its approvals have expired, so it says when that is.
+fn heading_of_pass(checked: &PullRequestCheck) -> String {
+    let expiries = checked.found.plans.iter().filter_map(|plan| plan.checks()?.expires_at());
+    let limit = expiries.min().map(|time| format!(" Its approvals are valid until {time}."));
+    format!("**This pull request may be merged.**{}\n\n", limit.unwrap_or_default())
+}
+
+fn heading_of_refusal(refusal: &WorkflowError, masker: &Masker) -> String {
     let (message, code) = (prose(refusal.message(), masker), refusal.code());
     format!("**Not to be merged yet:** {message} (`{code}`)\n\n")
 }

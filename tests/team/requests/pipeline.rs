@@ -115,7 +115,8 @@ fn a_request_is_planned_approved_checked_merged_and_recorded() {
     let said = ci(&shop, &shop.path(), &event(&shop, "shop/web"), &line);
     said.assert_code(Code::Ok);
     let comment = std::fs::read_to_string(root.join("comment.md")).unwrap();
-    assert!(comment.contains("**This pull request may be merged.**"), "{comment}");
+    let verdict = "**This pull request may be merged.** Its approvals are valid until 2";
+    assert!(comment.contains(verdict), "{comment}");
     // The plan came out the same, so nothing was pushed.
     assert_eq!(git(&root.join("remote.git"), &["rev-parse", "feature/More_Flags"]), tip);
 
