@@ -16,6 +16,7 @@ mod rules;
 mod shapes;
 pub mod stack;
 pub mod text;
+mod unparsed_secret;
 pub mod values;
 
 pub use field::{Detector, Field};

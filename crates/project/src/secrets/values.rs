@@ -36,11 +36,6 @@ pub(super) fn is_literal(text: &str) -> bool {
         .iter()
         .any(|(open, close)| text.starts_with(open) && text.ends_with(close))
         && !text.contains(['"', '\n']);
-    let is_variable = text.strip_prefix('$').is_some_and(|name| {
-        let is_word = |c: char| c.is_ascii_alphabetic() || "_.:-".contains(c);
-        let is_upper = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
-        name.chars().all(is_word) || name.chars().all(is_upper)
-    });
     let is_template =
         ["${", "$(", "{{", "%{", "%(", "#{", "<%", "`", "<hidden", "(secret", "(masked"]
             .iter()
@@ -50,8 +45,18 @@ pub(super) fn is_literal(text: &str) -> bool {
             || (text.contains("${") && text.contains('}'))
             || text.contains("\"{{resolve:");
     let is_blanked = text.chars().all(|c| "*.-|>…".contains(c)) || text.starts_with("xxx");
-    let is_placeholder = is_enclosed || is_variable || is_template || is_blanked || text == "%s";
+    let is_placeholder =
+        is_enclosed || is_variable(text) || is_template || is_blanked || text == "%s";
     !(is_placeholder || mask::is_mask(text) || RULES.values.keywords.has(text))
+}
+
+/// Whether a value is a variable without braces, such as `$PASSWORD`.
+pub(super) fn is_variable(text: &str) -> bool {
+    text.strip_prefix('$').is_some_and(|name| {
+        let is_word = |c: char| c.is_ascii_alphabetic() || "_.:-".contains(c);
+        let is_upper = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
+        name.chars().all(is_word) || name.chars().all(is_upper)
+    })
 }
 
 /// Whether a value says where a secret is, or is encrypted or public.
