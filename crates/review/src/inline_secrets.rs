@@ -20,6 +20,7 @@ use serde_json::Value;
 use crate::built::is_application;
 
 const QUOTES: [char; 2] = ['"', '\''];
+const ESCAPED_LINE_END: &str = "\\n";
 
 /// The lines of those values, each with the length of its start that may be shown.
 #[derive(Debug, Default)]
@@ -45,19 +46,30 @@ impl InlineSecrets {
             let [old, new] = [&change.before, &change.after].map(|side| lines_of_values(side));
             // A structured value is not written as a line of its own, so it has no digest to look up.
             let hides_all = changes_secret && is_application(&change.id);
-            for (path, line) in old.symmetric_difference(&new) {
-                let key = path.segments().last().unwrap_or_default();
-                let may_be_secret = line.len() >= MIN_CHART_VALUE_LENGTH && !is_common(line);
-                if (hides_all || hidden.keys.contains(&*key))
-                    && may_be_secret
+            // A line that stays can be shown beside an edit of the same text.
+            for entry @ (path, line) in old.union(&new) {
+                if let Some(start) = hidden.start_of(line) {
+                    found.insert(line.clone(), start.len());
+                    continue;
+                }
+                // In a quoted string, a line is written in another way than it is parsed.
+                let is_edited = !old.contains(entry) || !new.contains(entry);
+                let keys = if is_edited { &hidden.edited_keys } else { &hidden.keys };
+                let field = path.segments().last().unwrap_or_default();
+                let start = if (hides_all && is_edited) || keys.contains(&*field) {
+                    Some(0)
+                } else {
+                    keys_in(line).find(|(key, _)| keys.contains(key)).map(|(_, start)| start)
+                };
+                let may_be_secret = |start: &usize| {
+                    let value = line.get(*start..).unwrap_or_default();
+                    value.len() >= MIN_CHART_VALUE_LENGTH && !is_common(value)
+                };
+                if let Some(start) = start.filter(may_be_secret)
                     && !shown.contains(line.as_str())
                 {
-                    found.entry(line.clone()).or_insert(0);
+                    found.entry(line.clone()).or_insert(start);
                 }
-            }
-            // A line that stays can be shown beside an edit of the same text.
-            for (_, line) in old.union(&new) {
-                found.extend(hidden.start_of(line).map(|start| (line.clone(), start.len())));
             }
         }
         Self(found)
@@ -95,6 +107,8 @@ struct HiddenLines<'p> {
     indentations: BTreeSet<&'p str>,
     /// The keys whose values are hidden.
     keys: HashSet<&'p str>,
+    /// Those of them that are in a removed or added line.
+    edited_keys: HashSet<&'p str>,
 }
 
 impl<'p> HiddenLines<'p> {
@@ -107,7 +121,12 @@ impl<'p> HiddenLines<'p> {
             let text = start.trim_start();
             hidden.indentations.extend(start.strip_suffix(text));
             hidden.starts.insert(*sha256, text.trim_end_matches(QUOTES));
-            hidden.keys.extend(keys_in(text));
+            for (key, _) in keys_in(text) {
+                hidden.keys.insert(key);
+                if line.is_old() != line.is_new() {
+                    hidden.edited_keys.insert(key);
+                }
+            }
         }
         hidden
     }
@@ -127,10 +146,13 @@ fn supplies_values(id: &ResourceId) -> bool {
     is_application(id) || (id.group.is_empty() && id.kind == "ConfigMap")
 }
 
-/// The words of a text that stand before a `:` or `=`.
-fn keys_in(text: &str) -> impl Iterator<Item = &str> {
-    let starts = text.match_indices([':', '=']).filter_map(|(end, _)| text.get(..end));
-    starts.filter_map(|start| Some(start.rsplit([' ', '{', ',']).next()?.trim_matches(QUOTES)))
+/// The words of a text that stand before a `:` or `=`, each with the position of its value.
+fn keys_in(text: &str) -> impl Iterator<Item = (&str, usize)> {
+    text.match_indices([':', '=']).filter_map(|(end, _)| {
+        let word = text.get(..end)?.rsplit([' ', '{', ',']).next()?;
+        let key = word.rsplit(ESCAPED_LINE_END).next()?.trim_matches(QUOTES);
+        Some((key, text.len() - text.get(end + 1..)?.trim_start().len()))
+    })
 }
 
 /// A line of YAML, and what may be a value in it.
@@ -139,7 +161,7 @@ fn parts_of(line: &str) -> impl Iterator<Item = &str> {
     let items = code.split([',', '{', '}', '[', ']']).chain([line, code]).map(str::trim);
     items.flat_map(|item| {
         let value = item.split_once(": ").map_or(item.trim_start_matches("- "), |(_, value)| value);
-        [item, value.trim().trim_matches(QUOTES)]
+        value.trim().trim_matches(QUOTES).split(ESCAPED_LINE_END).map(str::trim).chain([item])
     })
 }
 

@@ -186,6 +186,12 @@ fn a_comment_hides_a_secret_in_the_other_inputs_of_an_application() {
         "|\n    size: small\n    word: CANARY-old",
         "\"word: CANARY-old\\n\"\n  size: small",
     );
+    let in_one_string = from_map.replace(
+        "|\n    size: small\n    word: CANARY-old",
+        "\"size: small\\nword: CANARY-old\\n\"",
+    );
+    let wrapped = in_one_string.replace("\\nword", "\\n\\\n    word");
+    let with_trailing_space = from_map.replace("CANARY-old", "CANARY-old ");
     let with_inner_secret = format!(
         "{from_map}  more: |\n    kind: Secret\n    metadata: {{name: a}}\n    stringData:\n      \
          a: CANARY-old\n      b: |\n        CANARY-old-block\n"
@@ -198,6 +204,9 @@ fn a_comment_hides_a_secret_in_the_other_inputs_of_an_application() {
         (&from_map, "sed -i s/small/large/ app/web.yaml"),
         (&on_next_line, edit),
         (&quoted, edit),
+        (&in_one_string, "sed -i s/small/large/ app/web.yaml"),
+        (&wrapped, edit),
+        (&with_trailing_space, edit),
         (&with_inner_secret, edit),
         (&variable, edit),
         (&patch, edit),

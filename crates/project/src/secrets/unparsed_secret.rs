@@ -3,8 +3,6 @@
 
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
 
-use super::values;
-
 const QUOTES: [char; 2] = ['"', '\''];
 
 /// A line that is neither empty nor a comment.
@@ -38,13 +36,13 @@ impl<'t> Line<'t> {
     }
 }
 
-/// The values of each Secret, line by line.
+/// The values of each Secret, line by line. A line of several words is left out, because it may be a command.
 pub(super) fn values_in(text: &str) -> Vec<&str> {
     let lines = Vec::from_iter(text.lines().filter_map(Line::parse));
     let mut found = Vec::new();
     let mut rest = lines.as_slice();
     while let Some((secret, column, behind)) = next_secret(rest) {
-        found.extend(values_of(secret, column).filter(|value| is_mere_data(value)));
+        found.extend(values_of(secret, column).filter(|value| !value.contains([' ', '\t'])));
         rest = behind;
     }
     found
@@ -71,10 +69,4 @@ fn values_of<'t>(secret: &[Line<'t>], column: usize) -> impl Iterator<Item = &'t
     });
     let lines = data.flat_map(|(_, lines)| lines);
     lines.map(|line| line.member().map_or(line.text, |(_, value)| value))
-}
-
-/// The text may be a script, whose reviewers must see each command and variable.
-fn is_mere_data(value: &str) -> bool {
-    let may_run = value.contains([' ', '\t', '`']) || value.contains("${") || value.contains("$(");
-    !may_run && !values::is_variable(value)
 }

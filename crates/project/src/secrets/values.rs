@@ -51,7 +51,7 @@ pub(super) fn is_literal(text: &str) -> bool {
 }
 
 /// Whether a value is a variable without braces, such as `$PASSWORD`.
-pub(super) fn is_variable(text: &str) -> bool {
+fn is_variable(text: &str) -> bool {
     text.strip_prefix('$').is_some_and(|name| {
         let is_word = |c: char| c.is_ascii_alphabetic() || "_.:-".contains(c);
         let is_upper = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
@@ -130,9 +130,18 @@ pub fn is_distinctive(secret: &str) -> bool {
 /// Whether a value of a Secret inside another object is worth hiding. A Secret also holds words such as
 /// `git`, whose copies must stay visible, and references, which tell a reviewer where a value comes from.
 pub(super) fn is_written_in_secret(text: &str) -> bool {
-    let mut rest = text.trim().to_owned();
+    let text = text.trim();
+    let is_enclosed =
+        |(open, close): &(&str, &str)| text.starts_with(open) && text.ends_with(close);
+    let is_one_word = !text.contains([' ', '\n']);
+    if is_variable(text)
+        || (is_one_word && [("<", ">"), ("%", "%"), ("__", "__")].iter().any(is_enclosed))
+    {
+        return false;
+    }
+    let mut rest = text.to_owned();
     for (open, close) in
-        [("{{", "}}"), ("${", "}"), ("$(", ")"), ("<path:", ">"), ("<hidden ", ">")]
+        [("{{", "}}"), ("${", "}"), ("#{", "}"), ("$(", ")"), ("<path:", ">"), ("<hidden ", ">")]
     {
         rest = blank_between(&rest, open, close);
     }
