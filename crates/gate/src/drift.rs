@@ -9,7 +9,6 @@ use countersign_core::document::ids::Digest;
 use countersign_core::error_chain::to_line;
 use countersign_manifest::document::proposal::Proposal;
 use countersign_plan::built::marks::with_marks_of;
-use countersign_plan::unblock::Obstacle;
 use countersign_plan::{Plan, Risk, live_text, rebase};
 use countersign_policy::verdict::{ApprovalRequirement, Finding, Verdict};
 use countersign_project::trusted::Trusted;
@@ -236,10 +235,7 @@ fn ensure_same_effect(
         return Err(Refusal::Unreadable(unread));
     }
     let mut differences = observe::differences(then, now);
-    let obstacles = Obstacle::all_of(&now.effect);
-    let is_admitted =
-        !obstacles.contains(&Obstacle::Quota) && !obstacles.contains(&Obstacle::Denied);
-    if !differences.is_empty() && !is_admitted {
+    if !differences.is_empty() && observe::is_only_not_admitted(&then.effect, &now.effect) {
         let cause = StaleCause::NotAdmitted;
         return Err(Refusal::Stale { plan: signed.digest(), differences, cause });
     }

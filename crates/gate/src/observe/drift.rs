@@ -8,6 +8,7 @@ use countersign_manifest::document::effect::{Change, Effect, Forced, PreviewStat
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::object;
 use countersign_plan::diff::{self, FieldChange};
+use countersign_plan::unblock::Obstacle;
 use countersign_plan::{Risk, adopt, check, first_difference, shorten};
 use serde_json::Value;
 
@@ -87,6 +88,22 @@ pub fn newly_unreadable(planned: &PlanDocument, now: &PlanDocument) -> Vec<Strin
         }
         false => Vec::new(),
     }
+}
+
+/// Whether a quota or policy refuses a change now, while all objects are as they were planned.
+pub fn is_only_not_admitted(planned: &Effect, now: &Effect) -> bool {
+    let is_refused = |change: &Change| {
+        matches!(Obstacle::of(&change.preview), Some(Obstacle::Quota | Obstacle::Denied))
+    };
+    let by_id: BTreeMap<_, _> =
+        planned.changes.iter().map(|change| (&change.id, change)).collect_map();
+    let is_as_planned = |change: &Change| {
+        by_id.get(&change.id).is_some_and(|then| {
+            (&then.before, &then.guard) == (&change.before, &change.guard)
+                && (is_refused(change) || then.after == change.after)
+        })
+    };
+    now.changes.iter().any(is_refused) && now.changes.iter().all(is_as_planned)
 }
 
 /// Reads that fail now but did not at planning time.

@@ -21,7 +21,7 @@ use countersign_risk::objects::observed::{RelatedObjects, ResourceList};
 pub use applied::{Capabilities, DriftInput, LiveObjects, reference_to};
 pub use build::{PlanError, plan, plan_from_observed};
 pub use countersign_render::modules::StateLinks;
-pub use drift::{differences, newly_unreadable};
+pub use drift::{differences, is_only_not_admitted, newly_unreadable};
 pub use error::{ObserveError, TargetError, UnreachableError, ok_or_combine};
 pub use recheck::{RiskIncrease, RiskMonitor, risk_increase_for};
 
