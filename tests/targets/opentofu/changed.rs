@@ -115,12 +115,11 @@ fn a_moved_module_tag_makes_the_plan_stale() {
     stale(&world, &plan, "module far");
 }
 
-#[test]
-fn another_secret_value_is_another_plan() {
+/// A module whose variable `word`, with these `settings`, comes from `[secrets]`.
+fn with_secret_word(settings: &str) -> World {
     let world = World::new("tofu", "");
-    world.module(
-        "variable \"word\" {\n  sensitive = true\n}\nresource \"shelf_file\" \"one\" {\n  name    = \"one\"\n  content = \"x ${var.word}\"\n}\n",
-    );
+    let file = ONE.replace("first", "x ${var.word}");
+    world.module(&format!("variable \"word\" {{\n{settings}}}\n{file}"));
     world.shop.exports("WORD", &format!("{CANARY}-one"));
     world.edit(
         "countersign.toml",
@@ -132,6 +131,23 @@ fn another_secret_value_is_another_plan() {
         "[policy]",
         "[secrets.word]\nenv = \"WORD\"\ntargets = [\"main\"]\npointers = [\"Module#/variables/word\"]\n\n[policy]",
     );
+    world
+}
+
+#[test]
+fn a_rotated_secret_stays_out_of_the_plan_without_a_mark() {
+    let world = with_secret_word("");
+    world.applied();
+    world.shop.exports("WORD", "another-word-2");
+    let plan = world.approved();
+    let stored = world.shop.text(&format!("shop/plans/{plan}/plan.json"));
+    assert!(stored.contains("shelf_file") && !stored.contains(CANARY), "{stored}");
+    world.apply(&plan, &[]).exits(0);
+}
+
+#[test]
+fn another_secret_value_is_another_plan() {
+    let world = with_secret_word("  sensitive = true\n");
     let plan = world.approved();
     world.shop.exports("WORD", &format!("{CANARY}-two"));
     stale(&world, &plan, "another secret value");

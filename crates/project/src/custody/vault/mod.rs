@@ -234,6 +234,11 @@ impl Vault {
         all.filter_map(|value| str::from_utf8(value).ok()).for_each(see);
     }
 
+    /// The values that were read from the sources in `[secrets]`, and are text.
+    pub fn declared_values(&self) -> impl Iterator<Item = &str> {
+        self.entries.values().filter_map(|entry| str::from_utf8(&entry.value).ok())
+    }
+
     /// Id of the masking key; empty if there is none.
     pub fn key_id(&self) -> &str {
         self.mask.as_ref().map_or("", |(id, _)| id)

@@ -27,7 +27,7 @@ use super::inputs::NamedPaths;
 use super::mask::ModuleMasker;
 use super::prepare::{Initialized, Layout, read_lock_file};
 use super::saved::PlanArchive;
-use super::secrets::{collect_secrets, redact_error};
+use super::secrets::{collect_secrets, redact_error, replaced_by_secrets};
 use super::target::{ModuleTarget, PreparedModule};
 use super::{ignored_settings, outside_changes, projection, stability, terragrunt};
 use crate::client::{Diagnostic, PlanOptions, Program, TofuError, WorkDir};
@@ -326,6 +326,7 @@ impl<'r> ModuleObserver<'r> {
             secrets.add_value(&terragrunt.sensitive_outputs()?.into(), &Value::Bool(true), "");
         }
         secrets.add_texts(&self.encrypted.texts);
+        secrets.add_texts(&replaced_by_secrets(document, &self.module_target.vault));
         secrets.into_masker(&self.module_target.vault)
     }
 

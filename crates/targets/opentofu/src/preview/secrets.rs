@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
+use countersign_manifest::document::json::walk_with_pointers;
+use countersign_project::custody::known::KnownSecrets;
 use countersign_project::custody::vault::{self, Vault};
+use countersign_project::secrets::values::is_distinctive;
 use countersign_target::values::{entries, items, member, to_text};
 use serde_json::Value;
 
@@ -54,6 +57,24 @@ pub(crate) fn redacted_outputs(
         (name.clone(), text)
     };
     all.into_iter().map(shown).collect_map()
+}
+
+/// The values that one from `[secrets]` takes the place of. Each may be the secret before its rotation.
+pub(super) fn replaced_by_secrets(document: &Value, vault: &Vault) -> BTreeSet<String> {
+    let given = KnownSecrets::found(vault.declared_values().filter(|text| is_distinctive(text)));
+    let of_resources = items(document, "resource_changes").map(|one| member(one, "change"));
+    let of_outputs = entries(document, "output_changes").map(|(_, change)| change);
+    let mut replaced = BTreeSet::new();
+    for change in of_resources.chain(of_outputs) {
+        for (at, new) in walk_with_pointers(member(change, "after")) {
+            if new.as_str().is_some_and(|text| !given.find(text).is_empty()) {
+                let old = member(change, "before").pointer(at.as_str()).and_then(Value::as_str);
+                let old = old.filter(|old| new != old && is_distinctive(old));
+                replaced.extend(old.map(str::to_owned));
+            }
+        }
+    }
+    replaced
 }
 
 /// Collects every value in a document that is marked sensitive or named like a secret.
