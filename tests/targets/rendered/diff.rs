@@ -110,6 +110,9 @@ fn a_module_is_reviewed_from_its_json_and_pinned_by_its_first_plan() {
         "Applied",
     );
 
+    let unplanned = team.ok("echo '# a' >> infra/main.tf; cs plan --name a --source-only offline");
+    assert!(!unplanned.contains("state is missing"), "{unplanned}");
+    team.ok("git checkout infra; rm -r plans/a");
     team.says(&with_programs("rm infra/*.tfstate*; cs plan"), 0, "The Terraform state is missing");
     team.ok(&with_programs(apply));
     team.write("infra/main.tf", &module("three"));

@@ -71,6 +71,18 @@ fn a_deleted_module_is_judged_by_its_resources() {
 }
 
 #[test]
+fn a_module_that_is_not_planned_is_not_said_to_lose_anything() {
+    let code = "module \"orders\" {\n  source = \"./orders\"\n}\n";
+    let team = Team::new(MODULE, &[("infra/main.tf", code)]);
+    let (_, text) = team.run("echo '# a' >> infra/main.tf; cs plan --source-only offline");
+    assert!(text.contains("count as deleted to be safe: module.orders"), "{text}");
+    assert!(
+        ["deletes", "to destroy", "Capacity"].iter().all(|word| !text.contains(word)),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_module_has_a_way_through_without_a_change_or_a_program() {
     let team = Team::new(MODULE, &[("infra/main.tf", "locals {}\n")]);
     team.says("echo '# one' >> infra/main.tf; check", 11, "prod/infra reads it, and has no plan");

@@ -1,6 +1,7 @@
 //! The sums of a review: its cost, and the closing line, which counts as Terraform's does.
 
 use countersign_manifest::document::edited_file;
+use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::root_module::{CHECK, MODULE_GROUP, OUTPUT, TARGET};
 use countersign_manifest::hook;
 use countersign_policy::cost::Cost;
@@ -36,6 +37,7 @@ pub(super) fn cost(
         let happens = effect.will_not_apply.is_empty() && !plan.objects.is_empty();
         if is_telling
             && happens
+            && effect.target.source_scope() != Some(SourceScope::Unbuilt)
             && !(plan.lacks_old_side && plan.page.draft.is_some())
             && cost::differs(cost)
         {

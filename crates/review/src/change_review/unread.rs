@@ -9,6 +9,7 @@ use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{Change, Class, Effect, Flag};
 use countersign_manifest::document::json::text;
 use countersign_manifest::document::plan::PlanDocument;
+use countersign_manifest::document::root_module::MODULE_GROUP;
 use countersign_manifest::object::group_of;
 use countersign_risk::rules::pattern::items;
 use serde_json::Value;
@@ -39,12 +40,14 @@ fn is_application(item: &ChangeItem) -> bool {
 fn is_missing(page: &Page<'_>, item: &ChangeItem) -> bool {
     let effect = &page.plan.effect;
     let Some(change) = effect.changes.get(item.index) else { return false };
-    let is_of_overlay = effect.target.source_scope().is_some()
+    let is_of_source_text = effect.target.source_scope().is_some()
         && change.after.is_null()
         && change.flags.contains(&Flag::EffectUnknown)
         && change.id.group != edited_file::GROUP;
+    let is_of_unplanned_module = is_of_source_text && change.id.group == MODULE_GROUP;
     item.is_unbuilt()
-        || ((is_of_overlay || unbuilt::is_unbuilt(effect, change))
+        || is_of_unplanned_module
+        || ((is_of_source_text || unbuilt::is_unbuilt(effect, change))
             && (page.draft == Some(DraftOf::UnbuiltTarget) || effect.is_broken()))
 }
 
@@ -108,7 +111,8 @@ pub(super) fn lines(
             "Not rendered: {objects}, which classes and policies count as deleted to be safe"
         );
         let mut line = vec![Span::text(text)];
-        if context.detail == Detail::Full {
+        // What a module has is hard to tell from its name, unlike what an application has.
+        if context.detail == Detail::Full || missing.iter().any(|id| id.group == MODULE_GROUP) {
             line.push(Span::text(": "));
             line.extend(comma_list(&missing, context.detail, |id| Span::Object((*id).clone())));
         }

@@ -23,7 +23,7 @@ impl PlanningContext<'_> {
         session: &mut Session<'_>,
     ) -> Result<Option<String>, WorkflowError> {
         // Its state has not been read.
-        if plan.effect.planned_after().is_some() {
+        if plan.effect.planned_after().is_some() || plan.effect.target.source_scope().is_some() {
             return Ok(None);
         }
         let (config, proposal) = (&self.trusted.config, &plan.proposal);
