@@ -186,6 +186,23 @@ fn a_namespace_that_is_set_in_another_kubeconfig_is_not_believed() {
 }
 
 #[test]
+fn a_switch_to_an_exempt_context_counts_only_if_that_exists() {
+    let shop = project("folder");
+    let (switch, allowed) = ("kubectl config use-context kind", ["--allow-context", "kind"]);
+    assert!(denial(&shop, &format!("{switch}; {SCALE}"), &allowed).is_some());
+
+    let config = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "kind",
+        "clusters": [{"name": "kind", "cluster": {"server": "https://kind.invalid"}}],
+        "users": [{"name": "kind", "user": {}}],
+        "contexts": [{"name": "kind", "context": {"cluster": "kind", "user": "kind"}}],
+    });
+    shop.write("alice/.kube/config", config.to_string());
+    assert_eq!(denial(&shop, &format!("{switch}; {SCALE}"), &allowed), None);
+    assert!(denial(&shop, &format!("kubectl ctx prod && {SCALE}"), &allowed).is_some());
+}
+
+#[test]
 fn a_cluster_is_known_by_its_address_whatever_its_context_is_called() {
     let project = KubeProject::new();
     let shop = &project.shop;

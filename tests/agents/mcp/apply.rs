@@ -61,8 +61,12 @@ fn approvals_that_the_agents_user_could_have_signed_do_not_count() {
     let mut client = Client::with(&project, &APPLY);
     let reason = "alice's private key can be read here without a passphrase";
     client.refuses("plan_apply", &order(&project), reason);
-    // With a passphrase, it takes a person.
+    std::fs::create_dir(ssh.join("keys")).unwrap();
     std::fs::remove_file(ssh.join("work")).unwrap();
+    std::fs::copy(project.root().join("keys/alice"), ssh.join("keys/work")).unwrap();
+    client.refuses("plan_apply", &order(&project), reason);
+    // With a passphrase, it takes a person.
+    std::fs::remove_file(ssh.join("keys/work")).unwrap();
     std::fs::copy(project.root().join("keys/alice"), ssh.join("work")).unwrap();
     let mut lock = std::process::Command::new("ssh-keygen");
     lock.args(["-q", "-p", "-P", "", "-N", "secret", "-f"]).arg(ssh.join("work"));

@@ -145,7 +145,8 @@ impl<'f> Finder<'f> {
         cluster: &Cluster,
         session: &mut Session<'_>,
     ) -> Result<Option<Aim>, WorkflowError> {
-        if self.allowed.contains(&cluster.context) {
+        let may_stay_in_current = choice.is_switched && !cluster.is_in_kubeconfig;
+        if self.allowed.contains(&cluster.context) && !may_stay_in_current {
             return Ok(None);
         }
         let namespace = choice.namespace.as_deref().or(cluster.namespace.as_deref());
@@ -239,6 +240,7 @@ fn touched_namespaces(
 /// The cluster that a command would connect to.
 struct Cluster {
     context: String,
+    is_in_kubeconfig: bool,
     /// The default one, if that is known.
     namespace: Option<String>,
     #[cfg(feature = "kubernetes")]
@@ -250,6 +252,7 @@ impl Cluster {
     fn any(choice: &ClusterChoice) -> Self {
         Self {
             context: choice.context.clone().unwrap_or_default(),
+            is_in_kubeconfig: false,
             namespace: None,
             #[cfg(feature = "kubernetes")]
             address: None,
@@ -275,6 +278,7 @@ impl Cluster {
         let namespace = address.as_ref().and_then(|own| own.namespace.clone());
         Ok(Self {
             context: address.as_ref().map_or(config.context, |own| own.context.clone()),
+            is_in_kubeconfig: address.is_some(),
             namespace: Some(namespace.unwrap_or_else(|| "default".to_owned())),
             address,
         })

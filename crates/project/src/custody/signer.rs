@@ -189,16 +189,25 @@ pub fn find_keys(places: KeySearchPaths<'_>) -> Result<KeySearch, SignerError> {
     Ok(found)
 }
 
-/// Finds the private keys in a folder that this process can read without a passphrase.
+/// Finds the private keys in a folder and below it that this process can read without a passphrase.
 /// Skips unreadable files.
 pub fn find_unencrypted_keys(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
-    let read = |name: String| {
+    /// It also ends a cycle of links.
+    const MAX_DEPTH: usize = 4;
+    let entries = |folder: &PathBuf| {
+        let names = files::list_entry_names(folder).unwrap_or_default();
+        Vec::from_iter(names.into_iter().map(|name| folder.join(name)))
+    };
+    let levels = std::iter::successors(Some(entries(&folder.to_owned())), |level| {
+        Some(level.iter().flat_map(entries).collect())
+    });
+    let read = |path: PathBuf| {
         // Include symlinked keys and keys that other users can read.
-        let path = folder.join(name).canonicalize().ok()?;
+        let path = path.canonicalize().ok()?;
         let text = Zeroizing::new(files::read_path(&path, key_file::MAX_BYTES).ok()?);
         Some((key_file::unprotected_key(&text)?, path))
     };
-    files::list_entry_names(folder).unwrap_or_default().into_iter().filter_map(read).collect()
+    levels.take(MAX_DEPTH).flatten().filter_map(read).collect()
 }
 
 /// Opens the specified key or, by default, the only key for which `accepts` is true.

@@ -177,7 +177,7 @@ pub(super) fn translate(call: Call<'_>, later: &mut ShellState) -> Translation {
         "config set-context" if can_follow && sets_only_namespace(&flags) => {
             later.namespace = flags.last("namespace").map(str::to_owned);
         }
-        "config use-context" | "config use" | "login" => later.is_aim_lost = true,
+        "config use-context" | "config use" | "login" | "ctx" | "ns" => later.is_aim_lost = true,
         "project" => later.is_aim_lost |= !second.is_empty(),
         _ => later.is_aim_lost |= verb.starts_with("config set"),
     }

@@ -117,6 +117,8 @@ pub struct ClusterChoice {
     pub kubeconfig: Option<String>,
     /// The context; by default the current one.
     pub context: Option<String>,
+    /// Whether an earlier command switches to that context. If that fails, the current one stays.
+    pub is_switched: bool,
     /// The namespace; by default that of the context.
     pub namespace: Option<String>,
     /// Whether it can change nothing outside of that namespace.
@@ -204,6 +206,7 @@ impl Call<'_> {
         ClusterChoice {
             kubeconfig: kubeconfig.or_else(|| self.state.kubeconfig.clone()),
             context: flags.last(context).or(self.state.context.as_deref()).map(str::to_owned),
+            is_switched: flags.last(context).is_none() && self.state.context.is_some(),
             namespace: flags.last("namespace").or(namespace).map(str::to_owned),
             is_confined,
         }
