@@ -48,6 +48,19 @@ fn a_secret_from_outside_git_is_refused() {
 }
 
 #[test]
+fn a_directory_can_list_a_name_that_only_looks_like_a_secret() {
+    let shop = Shop::new();
+    let config = shop.text("shop/countersign.toml");
+    let listed = "kind = \"directory\"\nnot-secret = [\"password\"]";
+    shop.write("shop/countersign.toml", config.replace("kind = \"directory\"", listed));
+    commit(&shop);
+    let mut agent = Client::start(shop.command(&["mcp"]));
+    agent.data("plan_propose", &json!({"content": map("canary-two"), "name": "db"}));
+    assert!(shop.text("shop/plans/db/plan.json").contains("canary-two"));
+    agent.leaves();
+}
+
+#[test]
 fn an_agent_writes_neither_a_new_secret_nor_its_placeholder() {
     let shop = Shop::new();
     shop.write("shop/manifests/db.yaml", map("canary-one"));

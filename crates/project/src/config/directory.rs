@@ -1,5 +1,7 @@
 //! Configuration of a directory target: its path, exclusions and scope.
 
+use std::collections::BTreeSet;
+
 use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::document::operation::ResourceRef;
@@ -42,6 +44,9 @@ pub struct DirectoryTarget {
     pub namespaces: Option<Vec<Label>>,
     /// Whether cluster-scoped objects are in scope. Default: only if `namespaces` is omitted.
     pub cluster_scoped: Option<bool>,
+    /// Names of fields and variables that look like secrets but are not.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_secret: BTreeSet<String>,
     /// Targets that are applied first, as `TARGET` or `ENVIRONMENT/TARGET`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
@@ -67,6 +72,7 @@ impl DirectoryTarget {
             exclude: Exclude::default(),
             namespaces: None,
             cluster_scoped: None,
+            not_secret: BTreeSet::new(),
             after: Vec::new(),
             ledger: None,
             policies: Vec::new(),

@@ -413,15 +413,15 @@ impl Config {
             .any(|(.., one)| one.as_directory().is_some_and(|one| one.namespace.is_some()))
     }
 
-    /// The `not-secret` names of all CloudFormation targets.
+    /// The `not-secret` names of all targets.
     pub fn not_secret(&self) -> BTreeSet<String> {
-        let names = self.all_targets().filter_map(|(.., target)| match target {
-            Target::Cloudformation(stacks) => Some(&stacks.not_secret),
-            Target::Kubernetes(cluster) => Some(&cluster.not_secret),
-            Target::Opentofu(module) => Some(&module.not_secret),
-            Target::Directory(_) => None,
+        let names = self.all_targets().flat_map(|(.., target)| match target {
+            Target::Cloudformation(stacks) => &stacks.not_secret,
+            Target::Kubernetes(cluster) => &cluster.not_secret,
+            Target::Opentofu(module) => &module.not_secret,
+            Target::Directory(directory) => &directory.not_secret,
         });
-        names.flatten().cloned().collect()
+        names.cloned().collect()
     }
 
     /// Excludes the policy folders from every directory target.
