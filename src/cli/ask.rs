@@ -127,9 +127,6 @@ fn warn_of_unread(unread: &[String], session: &mut Session<'_, '_>) {
         session.note(&format!("Not read: {failure}"));
     }
     if unread.len() > MAX_NAMED {
-        session.note(&format!(
-            "Not read: {} more, which `countersign evidence` names.",
-            unread.len() - MAX_NAMED
-        ));
+        session.note(&format!("Not read: {} more.", unread.len() - MAX_NAMED));
     }
 }

@@ -259,6 +259,7 @@ impl Resolver<'_, '_, '_> {
         let Some(path) = self.exact_paths(typed).into_iter().find(|path| self.files.exists(path))
         else {
             if appends {
+                self.ensure_editable(typed)?;
                 return Err(self.refuse(format!("there is no file {typed}"), NAME_THE_FILE));
             }
             return self.add_new_text(Some(typed), text.to_owned());

@@ -9,11 +9,11 @@ pub fn no_edits_message(base: Option<&str>) -> String {
     match base {
         Some(base) => {
             format!(
-                "No change: no file of a target was edited since {base}. Nothing was written.\n"
+                "No change: no file of a target was edited since {base}. No plan was written.\n"
             )
         }
         // The commits of the branch may well change something.
-        None => "No file of a target has uncommitted edits. Nothing was written.\n".to_owned(),
+        None => "No file of a target has uncommitted edits. No plan was written.\n".to_owned(),
     }
 }
 
