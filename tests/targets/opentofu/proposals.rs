@@ -83,6 +83,21 @@ fn what_a_proposal_may_not_say_is_refused() {
 }
 
 #[test]
+fn a_mistyped_replacement_is_not_said_to_be_done() {
+    let world = World::new("tofu", MODULE);
+    world.applied();
+    let proposal = json!({
+        "apiVersion": "countersign/v1", "kind": "Proposal", "name": "typo",
+        "operations": [{"module": {"replace": ["shelf_file.noe"]}}],
+    });
+    world.write("answer.json", &proposal.to_string());
+    world
+        .run(&["plan", "-f", "answer.json"])
+        .exits(1)
+        .says(&["shelf_file.noe", "no such instance"]);
+}
+
+#[test]
 fn a_model_sees_variables_and_resources_and_can_set_a_variable() {
     for program in programs() {
         let world = World::new(program, &MODULE.replace("first", "private-value"));

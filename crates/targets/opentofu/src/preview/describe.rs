@@ -43,6 +43,11 @@ impl ModuleObserver<'_> {
         let variables = self.variables(document, configuration, mask)?;
         let mut projection =
             projection::from_plan_json(document, configuration, &self.operation, mask)?;
+        // Terraform ignores an address that matches nothing.
+        if let Some(address) = self.body.replace.first().filter(|_| projection.changes.is_empty()) {
+            let message = format!("`replace` names {address}, but the module has no such instance");
+            return Err(self.operation_error(message));
+        }
         self.encrypted.ensure_not_in_names(&projection.planned)?;
         projection.dependents.extend(output_readers::find(self, &projection.planned));
         let (tree, folder) = (work_dir.tree(), work_dir.module_dir());
