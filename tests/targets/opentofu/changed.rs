@@ -146,6 +146,16 @@ fn a_rotated_secret_stays_out_of_the_plan_without_a_mark() {
 }
 
 #[test]
+fn an_edit_around_a_secret_shows_the_old_text() {
+    let world = with_secret_word("");
+    world.edit("main.tf", "x ${", "firewall-enabled ${");
+    world.applied();
+    world.edit("main.tf", "firewall-enabled ${", "x ${");
+    let place = format!("plans/{}", world.planned());
+    world.run(&["review", &place]).exits(0).prints("firewall-enabled (masked");
+}
+
+#[test]
 fn another_secret_value_is_another_plan() {
     let world = with_secret_word("  sensitive = true\n");
     let plan = world.approved();

@@ -59,7 +59,8 @@ pub(crate) fn redacted_outputs(
     all.into_iter().map(shown).collect_map()
 }
 
-/// The values that one from `[secrets]` takes the place of. Each may be the secret before its rotation.
+/// What a value from `[secrets]` takes the place of, in texts that otherwise stay. Each may be that secret
+/// before its rotation.
 pub(super) fn replaced_by_secrets(document: &Value, vault: &Vault) -> BTreeSet<String> {
     let given = KnownSecrets::found(vault.declared_values().filter(|text| is_distinctive(text)));
     let of_resources = items(document, "resource_changes").map(|one| member(one, "change"));
@@ -67,11 +68,15 @@ pub(super) fn replaced_by_secrets(document: &Value, vault: &Vault) -> BTreeSet<S
     let mut replaced = BTreeSet::new();
     for change in of_resources.chain(of_outputs) {
         for (at, new) in walk_with_pointers(member(change, "after")) {
-            if new.as_str().is_some_and(|text| !given.find(text).is_empty()) {
-                let old = member(change, "before").pointer(at.as_str()).and_then(Value::as_str);
-                let old = old.filter(|old| new != old && is_distinctive(old));
-                replaced.extend(old.map(str::to_owned));
-            }
+            let old = member(change, "before").pointer(at.as_str());
+            let (Some(old), Some(new)) = (old.and_then(Value::as_str), new.as_str()) else {
+                continue;
+            };
+            let parts = given.find(new).into_iter().filter_map(|secret| {
+                old.strip_prefix(new.get(..secret.start)?)?.strip_suffix(new.get(secret.end..)?)
+            });
+            let may_be_rotated = |part: &&str| is_distinctive(part) && given.find(part).is_empty();
+            replaced.extend(parts.filter(may_be_rotated).map(str::to_owned));
         }
     }
     replaced
