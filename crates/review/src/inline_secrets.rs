@@ -41,22 +41,32 @@ impl InlineSecrets {
         let changes_secret =
             changes.iter().any(|change| secrets::may_differ(&change.before, &change.after));
 
+        let suppliers = changes.iter().filter(|change| supplies_values(&change.id));
+        let sides = Vec::from_iter(suppliers.map(|change| {
+            (change, [&change.before, &change.after].map(|side| lines_of_values(side)))
+        }));
+        let old_lines: HashSet<&String> =
+            sides.iter().flat_map(|(_, [old, _])| old).map(|(_, line)| line).collect();
+        let new_lines: HashSet<&String> =
+            sides.iter().flat_map(|(_, [_, new])| new).map(|(_, line)| line).collect();
+
         let mut found = HashMap::new();
-        for change in changes.iter().filter(|change| supplies_values(&change.id)) {
-            let [old, new] = [&change.before, &change.after].map(|side| lines_of_values(side));
+        for (change, [old, new]) in &sides {
             // A structured value is not written as a line of its own, so it has no digest to look up.
             let hides_all = changes_secret && is_application(&change.id);
             // A line that stays can be shown beside an edit of the same text.
-            for entry @ (path, line) in old.union(&new) {
+            for entry @ (path, line) in old.union(new) {
                 if let Some(start) = hidden.start_of(line) {
                     found.insert(line.clone(), start.len());
                     continue;
                 }
                 // In a quoted string, a line is written in another way than it is parsed.
                 let is_edited = !old.contains(entry) || !new.contains(entry);
-                let keys = if is_edited { &hidden.edited_keys } else { &hidden.keys };
+                // A line stays in the source although its parent or its object is renamed.
+                let stays = old_lines.contains(line) && new_lines.contains(line);
+                let keys = if stays { &hidden.keys } else { &hidden.edited_keys };
                 let field = path.segments().last().unwrap_or_default();
-                let start = if (hides_all && is_edited) || keys.contains(&*field) {
+                let start = if (hides_all && is_edited) || hidden.keys.contains(&*field) {
                     Some(0)
                 } else {
                     keys_in(line).find(|(key, _)| keys.contains(key)).map(|(_, start)| start)

@@ -192,6 +192,7 @@ fn a_comment_hides_a_secret_in_the_other_inputs_of_an_application() {
     );
     let wrapped = in_one_string.replace("\\nword", "\\n\\\n    word");
     let with_trailing_space = from_map.replace("CANARY-old", "CANARY-old ");
+    let with_inline_copy = format!("{release}  values:\n    small:\n      word: CANARY-old\n");
     let with_inner_secret = format!(
         "{from_map}  more: |\n    kind: Secret\n    metadata: {{name: a}}\n    stringData:\n      \
          a: CANARY-old\n      b: |\n        CANARY-old-block\n"
@@ -211,6 +212,7 @@ fn a_comment_hides_a_secret_in_the_other_inputs_of_an_application() {
         (&variable, edit),
         (&patch, edit),
         (release, move_into_release),
+        (&with_inline_copy, "sed -i s/small/large/ app/web.yaml"),
     ] {
         let team = without_project(&[
             ("cluster/app.yaml", FLUX),

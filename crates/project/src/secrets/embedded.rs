@@ -89,6 +89,7 @@ mod tests {
                 "/services/T01/horse",
                 "${ENV}-blue-horse",
                 "(blue-horse)",
+                "<blue7#horse>",
                 "https://{{ .host }}/blue-horse",
             ] {
                 assert_eq!(masked(&source.replace("HIDE", value)), source.replace("HIDE", "*"));

@@ -131,12 +131,11 @@ pub fn is_distinctive(secret: &str) -> bool {
 /// `git`, whose copies must stay visible, and references, which tell a reviewer where a value comes from.
 pub(super) fn is_written_in_secret(text: &str) -> bool {
     let text = text.trim();
-    let is_enclosed =
-        |(open, close): &(&str, &str)| text.starts_with(open) && text.ends_with(close);
-    let is_one_word = !text.contains([' ', '\n']);
-    if is_variable(text)
-        || (is_one_word && [("<", ">"), ("%", "%"), ("__", "__")].iter().any(is_enclosed))
-    {
+    let is_enclosed_name = [("<", ">"), ("%", "%"), ("__", "__")].iter().any(|(open, close)| {
+        let name = text.strip_prefix(open).and_then(|rest| rest.strip_suffix(close));
+        name.is_some_and(|name| name.chars().all(|c| c.is_ascii_alphabetic() || "_.-".contains(c)))
+    });
+    if is_variable(text) || is_enclosed_name {
         return false;
     }
     let mut rest = text.to_owned();
