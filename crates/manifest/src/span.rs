@@ -60,6 +60,11 @@ impl Node {
         name.unwrap_or(node.span.start)
     }
 
+    /// The value at a pointer, unless it is missing or is reached through an alias.
+    pub fn descendant(&self, pointer: &Pointer) -> Option<&Self> {
+        pointer.segments().try_fold(self, |node, segment| Some(node.child(&segment)?.0))
+    }
+
     /// Looks up a map member. Returns its value and the end offset of its key.
     pub fn named_member(&self, name: &str) -> Option<(&Self, usize)> {
         match &self.kind {

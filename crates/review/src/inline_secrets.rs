@@ -60,16 +60,13 @@ impl InlineSecrets {
                     found.insert(line.clone(), start.len());
                     continue;
                 }
-                // In a quoted string, a line is written in another way than it is parsed.
                 let is_edited = !old.contains(entry) || !new.contains(entry);
-                // A line stays in the source although its parent or its object is renamed.
-                let stays = old_lines.contains(line) && new_lines.contains(line);
-                let keys = if stays { &hidden.keys } else { &hidden.edited_keys };
-                let field = path.segments().last().unwrap_or_default();
-                let start = if (hides_all && is_edited) || hidden.keys.contains(&*field) {
+                let start = if hides_all && is_edited {
                     Some(0)
                 } else {
-                    keys_in(line).find(|(key, _)| keys.contains(key)).map(|(_, start)| start)
+                    // A line stays in the source although its parent or its object is renamed.
+                    let stays = old_lines.contains(line) && new_lines.contains(line);
+                    hidden.start_by_key(path, line, stays)
                 };
                 let may_be_secret = |start: &usize| {
                     let value = line.get(*start..).unwrap_or_default();
@@ -149,6 +146,17 @@ impl<'p> HiddenLines<'p> {
                 self.starts.get(&digest).copied()
             })
         })
+    }
+
+    /// Where a line may have a hidden value, judged by its field or its keys. In a quoted string, a line
+    /// is written in another way than it is parsed, so its digest is not found.
+    fn start_by_key(&self, path: &Pointer, line: &str, stays: bool) -> Option<usize> {
+        let field = path.segments().last().unwrap_or_default();
+        if self.keys.contains(&*field) {
+            return Some(0);
+        }
+        let keys = if stays { &self.keys } else { &self.edited_keys };
+        keys_in(line).find(|(key, _)| keys.contains(key)).map(|(_, start)| start)
     }
 }
 

@@ -120,9 +120,8 @@ pub fn mask_file(file: &FileChange, masker: &Masker) -> FileChange {
 /// Where the source has a secret of a field. If it is escaped or folded, that is the whole scalar.
 fn locate(text: &str, root: &Node, field: &Field<'_>, secret: &str) -> Vec<Range<usize>> {
     let at: Pointer = field.pointer().parse().unwrap_or_default();
-    let node = at.segments().try_fold(root, |node, segment| Some(node.child(&segment)?.0));
     // The text of an alias is elsewhere.
-    let scalar = node.filter(|node| matches!(node.kind, NodeKind::Scalar(_)));
+    let scalar = root.descendant(&at).filter(|node| matches!(node.kind, NodeKind::Scalar(_)));
     let span = scalar.map_or(0..text.len(), |node| node.span.clone());
     let source = text.get(span.clone()).unwrap_or_default().trim_end();
     let starts = source.match_indices(secret).map(|(start, _)| span.start + start);

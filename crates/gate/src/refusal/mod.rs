@@ -21,7 +21,7 @@ use thiserror::Error;
 
 use crate::policy::evaluate::PolicyError;
 
-/// Why a target no longer produces a plan.
+/// Why a plan is stale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StaleCause {
     /// It has changed, so it takes a new plan.

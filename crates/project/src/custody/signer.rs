@@ -198,16 +198,18 @@ pub fn find_unencrypted_keys(folder: &Path) -> Vec<(PublicKey, PathBuf)> {
         let names = files::list_entry_names(folder).unwrap_or_default();
         Vec::from_iter(names.into_iter().map(|name| folder.join(name)))
     };
-    let levels = std::iter::successors(Some(entries(&folder.to_owned())), |level| {
-        Some(level.iter().flat_map(entries).collect())
-    });
+    let (mut paths, mut level) = (Vec::new(), vec![folder.to_owned()]);
+    for _ in 0..MAX_DEPTH {
+        level = level.iter().flat_map(entries).collect();
+        paths.extend_from_slice(&level);
+    }
     let read = |path: PathBuf| {
         // Include symlinked keys and keys that other users can read.
         let path = path.canonicalize().ok()?;
         let text = Zeroizing::new(files::read_path(&path, key_file::MAX_BYTES).ok()?);
         Some((key_file::unprotected_key(&text)?, path))
     };
-    levels.take(MAX_DEPTH).flatten().filter_map(read).collect()
+    paths.into_iter().filter_map(read).collect()
 }
 
 /// Opens the specified key or, by default, the only key for which `accepts` is true.

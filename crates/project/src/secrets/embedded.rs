@@ -36,7 +36,9 @@ fn collect_lines(text: &str, depth: usize, lines: &mut BTreeSet<String>) {
     // Most templates parse without their actions. JSON has no such pair of opening braces.
     let plain = values::blank_between(text, "{{", "}}");
     let parse = |text| read::documents(text, &Limits::default());
-    let Ok(documents) = parse(text).or_else(|_| parse(&plain)) else {
+    let parsed =
+        parse(text).or_else(|error| if plain == text { Err(error) } else { parse(&plain) });
+    let Ok(documents) = parsed else {
         return keep_secrets(unparsed_secret::values_in(&plain), lines);
     };
     for document in documents {
@@ -58,11 +60,7 @@ fn keep_secrets<'t>(found: impl IntoIterator<Item = &'t str>, lines: &mut BTreeS
 
 fn written_text<'t>(text: &'t str, document: &Document, field: &Field<'_>) -> Option<&'t str> {
     let pointer: Pointer = field.pointer().parse().ok()?;
-    let mut node = &document.node;
-    for segment in pointer.segments() {
-        node = node.child(&segment)?.0;
-    }
-    text.get(node.span.clone())
+    text.get(document.node.descendant(&pointer)?.span.clone())
 }
 
 #[cfg(test)]

@@ -229,9 +229,8 @@ impl Vault {
     /// Calls `see` with every value that was read from a source or registered, and is text.
     pub fn for_each_value(&self, see: impl FnMut(&str)) {
         let seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let all =
-            self.entries.values().map(|entry| &entry.value).chain(seen.iter().map(|one| &one.0));
-        all.filter_map(|value| str::from_utf8(value).ok()).for_each(see);
+        let registered = seen.iter().filter_map(|one| str::from_utf8(&one.0).ok());
+        self.declared_values().chain(registered).for_each(see);
     }
 
     /// The values that were read from the sources in `[secrets]`, and are text.
