@@ -103,6 +103,9 @@ is_routine(change) if not lib.at_least(change, "outage")
 
 is_routine(change) if harm.harmless[change.id]
 
+# A route only lets outsiders reach a dashboard or the like. The cluster works without it.
+is_routine(change) if change.resource.kind in {"HTTPRoute", "Ingress", "IngressRoute"}
+
 # For Flux and Argo CD that is daily work, so their changes only have the flag `system`.
 warn contains {"id": "system", "change": change.id, "msg": msg} if {
 	not lib.of_controller

@@ -79,6 +79,13 @@ test_a_controller_may_update_the_system_without_a_warning if {
 	fixtures.ids(security.deny) == {"system"} with input as stopped
 }
 
+test_a_controller_may_stop_a_route_in_a_namespace_of_the_system if {
+	route := object.union(in_namespace("kube-system"), {"kind": "HTTPRoute"})
+	change := object.union(fixtures.change, {"resource": route, "class": "outage"})
+	count(security.deny) == 0 with input as fixtures.plan({"changes": [change], "target": {"render": "flux"}})
+	fixtures.ids(security.deny) == {"system"} with input as fixtures.plan({"changes": [change]})
+}
+
 test_a_change_to_a_namespace_of_the_system_is_denied if {
 	resource := {"apiVersion": "v1", "kind": "Namespace", "namespace": "", "name": "kube-system"}
 	fixtures.ids(security.deny) == {"system"} with input as fixtures.of_change({"resource": resource})

@@ -15,6 +15,7 @@ pub mod left_alone;
 pub mod parallel;
 pub mod names;
 pub mod nearest;
+pub mod source_url;
 pub mod span;
 pub mod object;
 pub mod path;

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use countersign_change::request::WorkTree;
 use countersign_manifest::document::json::{list, text};
+use countersign_manifest::source_url::is_same_repository;
 use countersign_manifest::{Limits, read};
 use countersign_project::config::Config;
 use countersign_project::git::{GitError, ObjectId, Remote};
-use countersign_render::gitops::is_same_repository;
 use serde_json::Value;
 
 /// The kinds of Flux source that anybody with a registry's or a bucket's credentials can fill.

@@ -10,10 +10,10 @@ use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
 use countersign_gate::request::ensure_publishable_rules;
 use countersign_manifest::document::json::text;
+use countersign_manifest::source_url::is_same_repository;
 use countersign_project::config::Config;
 use countersign_project::git::{ObjectId, Remote};
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::gitops::is_same_repository;
 
 use super::controllers::{manifests_with, parse_objects};
 

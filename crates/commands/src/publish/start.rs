@@ -9,6 +9,7 @@ use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::approval::read_for_audit;
+use countersign_manifest::source_url::is_same_repository;
 use countersign_project::attestations::Attestations;
 use countersign_project::git::{Commit, ObjectId};
 use countersign_project::trusted::Trusted;
@@ -48,7 +49,7 @@ pub fn start(
     session: &mut Session<'_>,
 ) -> Result<(), WorkflowError> {
     let from = &route.from;
-    if countersign_render::gitops::is_same_repository(&from.to_string(), &route.to.to_string()) {
+    if is_same_repository(&from.to_string(), &route.to.to_string()) {
         return Err(WorkflowError::new(Code::Usage, "--from and --to name the same repository")
             .hint("create a second one, which only the publisher can write"));
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
+use countersign_manifest::source_url::is_same_repository;
 use countersign_plan::built::UNNAMED_OWN_CLUSTER;
 use countersign_project::config::{HelmOptions, TargetPath};
 use countersign_project::git::ObjectId;
@@ -351,7 +352,7 @@ impl Engine {
         let best = best.filter(|(url, count)| *count > local && !url.is_empty());
         let Some((url, _)) = best else { return false };
         let known = &mut self.setup.settings.repositories;
-        if !known.iter().any(|one| address::is_same_repository(one, url)) {
+        if !known.iter().any(|one| is_same_repository(one, url)) {
             known.push(countersign_project::git::redact_urls(url));
         }
         survey.repositories.clone_from(known);

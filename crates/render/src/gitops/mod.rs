@@ -51,7 +51,7 @@ mod vocabulary;
 
 pub use discover::{Deployment, EntryPoint};
 pub use download::FailedDownload;
-pub use download::address::{is_same_repository, source_prefix};
+pub use download::address::source_prefix;
 pub use engine::{Engine, Setup};
 pub use entry_points::{ProposedEntryPoint, Survey, UnbuiltEntryPoint};
 pub use error::RenderError;

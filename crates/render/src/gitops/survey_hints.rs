@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_manifest::kustomization::first_document;
 use countersign_manifest::object;
+use countersign_manifest::source_url::is_same_repository;
 use countersign_project::config::GitopsPlugin;
 use countersign_project::git::redact_urls;
 
 use super::application::Kind;
 use super::argocd::{self, plugin};
 use super::discover::{Deployment, Node};
-use super::download::address::is_same_repository;
 use super::engine::Engine;
 use super::tree::{Tree, join, locate};
 use super::value::{Fields, UNKNOWN};

@@ -4,13 +4,13 @@ use std::sync::LazyLock;
 
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::kustomization::is_within;
+use countersign_manifest::source_url::is_same_repository;
 use countersign_project::config::TargetPath;
 use regex::bytes::Regex;
 use serde_json::Value;
 
 use super::discover::Node;
 use super::download::Revision;
-use super::download::address::is_same_repository;
 use super::engine::Engine;
 use super::helm::is_side_values_file;
 use super::tree::{Blob, Tree, relative};

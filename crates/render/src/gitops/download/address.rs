@@ -1,6 +1,7 @@
 //! Compares URLs, and decides which may be contacted.
 
 use countersign_manifest::object;
+use countersign_manifest::source_url::parse;
 use countersign_project::config::{DownloadConsent, Gitops};
 use url::Url;
 
@@ -10,25 +11,6 @@ pub(in crate::gitops) struct GitBase {
     pub(in crate::gitops) url: String,
     pub(in crate::gitops) folder: String,
     pub(in crate::gitops) revision: String,
-}
-
-/// Parses a URL, or Git's `user@host:path`. Refuses what another parser might read differently.
-fn parse(text: &str) -> Option<Url> {
-    let path = text.split('?').next()?.to_lowercase();
-    let is_odd =
-        ["\\", "/..", ":..", "%2e", "%2f", "%5c", "#"].iter().any(|odd| path.contains(odd));
-    if is_odd || text.contains(|c: char| c.is_whitespace() || c.is_control()) {
-        return None;
-    }
-    let url = match text.split_once('@') {
-        _ if text.contains("://") => Url::parse(text).ok()?,
-        Some((user, rest)) if !user.contains([':', '/']) => {
-            Url::parse(&format!("ssh://{user}@{}", rest.replacen(':', "/", 1))).ok()?
-        }
-        Some(_) | None => return None,
-    };
-    (!url.username().contains('%') && !url.password().unwrap_or_default().contains('%'))
-        .then_some(url)
 }
 
 /// The host, with a port other than the default.
@@ -50,16 +32,6 @@ pub(super) fn below(url: &str, prefix: &str) -> Option<String> {
     let rest = url.strip_prefix(&canonical(prefix)?)?;
     let has_path = parse(prefix)?.path().len() > 1;
     (rest.is_empty() || rest.starts_with('/') || (has_path && rest == ".git")).then(|| rest.into())
-}
-
-/// Whether two addresses name one repository, whatever their protocols and logins.
-pub fn is_same_repository(a: &str, b: &str) -> bool {
-    let name = |text: &str| {
-        let url = parse(text)?;
-        let path = url.path().trim_matches('/').trim_end_matches(".git");
-        Some(format!("{}/{path}", url.host_str().unwrap_or_default()).to_lowercase())
-    };
-    a == b || name(a).is_some_and(|a| Some(a) == name(b))
 }
 
 /// Where to get `url` from: its mirror, or itself if it is allowed.

@@ -1,17 +1,18 @@
 //! Finds this repository's own tags and commits in the checkout. A job's only login to the repository is
 //! often in the checkout's configuration, where a new clone does not see it.
 
+use countersign_manifest::source_url::is_same_repository;
 use countersign_project::git::ObjectId;
 
+use super::Revision;
 use super::git::{is_commit_prefix, select_ref};
-use super::{Revision, address};
 use crate::gitops::engine::Engine;
 
 impl Engine {
     /// The commit that a revision of this repository means, if the checkout has it or can fetch it.
     pub(super) fn own_commit(&self, url: &str, revision: Revision<'_>) -> Option<ObjectId> {
         let own = &self.setup.settings.repositories;
-        if !own.iter().any(|own| address::is_same_repository(own, url)) {
+        if !own.iter().any(|own| is_same_repository(own, url)) {
             return None;
         }
         self.downloads.own_revisions.get_or(&format!("{url} {revision:?}"), || {
@@ -44,7 +45,7 @@ impl Engine {
         let repository = &self.setup.repository;
         let origin = repository.default_remote().ok()?;
         let configured = repository.default_remote_url().ok()??;
-        if !address::is_same_repository(&configured, url) {
+        if !is_same_repository(&configured, url) {
             return None;
         }
         let commit = match revision.text().parse() {

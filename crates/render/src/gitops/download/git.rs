@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use countersign_core::error_chain;
+use countersign_manifest::source_url::is_same_repository;
 use countersign_project::git::{GitEnvironment, GitError, ObjectId, Remote, Repository};
 
 use super::http::{self, Place, Redirects, Request};
 use super::retry::{Attempt, is_busy};
-use super::{Fetched, Revision, address, source_name};
+use super::{Fetched, Revision, source_name};
 use crate::gitops::engine::{Engine, Setup};
 use crate::gitops::failure::Built;
 use crate::gitops::inputs::{Download, Inputs};
@@ -34,7 +35,7 @@ impl Engine {
     /// Whether a source is the branch that pull requests are merged into.
     pub(in crate::gitops) fn is_this_repository(&self, url: &str, revision: Revision<'_>) -> bool {
         let mut own = self.setup.settings.repositories.iter();
-        self.is_protected_branch(revision) && own.any(|own| address::is_same_repository(own, url))
+        self.is_protected_branch(revision) && own.any(|own| is_same_repository(own, url))
     }
 
     pub(in crate::gitops) fn is_protected_branch(&self, revision: Revision<'_>) -> bool {

@@ -90,7 +90,7 @@ impl<'r> Declared<'r> {
         let has_matches = !self.evaluation.matches.is_empty();
         if (self.is_known || has_matches) && self.evaluation.examined(path) {
             if !has_matches {
-                out.add_at(path, MUTATING, CERTAIN, "custom.empty-field", "");
+                out.add_at(path, MUTATING, CERTAIN, "custom.harmless-field", "");
             }
             return;
         }

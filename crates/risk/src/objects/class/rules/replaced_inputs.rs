@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::json::scalars;
+use countersign_manifest::source_url::is_same_repository;
 use serde_json::Value;
 
 use super::unaffected_neighbors::{self, keeps_scope};
@@ -22,7 +23,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 25] = [
+const EXCEPTIONS: [Exception; 27] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -48,6 +49,11 @@ const EXCEPTIONS: [Exception; 25] = [
         says: "admits no kind that it did not admit before",
     },
     Exception {
+        rule: "argo.repository-switched",
+        applies: keeps_repositories,
+        says: "has another spelling of its URL",
+    },
+    Exception {
         rule: "argo.revision",
         applies: |before, after| {
             has_further_sources(before, after) || has_further_sources(after, before)
@@ -65,6 +71,11 @@ const EXCEPTIONS: [Exception; 25] = [
         rule: "argo.values-file-removed",
         applies: |before, after| moves_values(before, after) || keeps_values_files(before, after),
         says: "takes values from another place",
+    },
+    Exception {
+        rule: "cert-manager.solver-removed",
+        applies: only_replaces_solvers,
+        says: "answers challenges in another way",
     },
     Exception {
         rule: "cloudnative-pg.retention-cut",
@@ -387,9 +398,31 @@ fn only_widens_selector(before: &Value, after: &Value) -> bool {
 fn only_respells_url(before: &Value, after: &Value) -> bool {
     let [old, new] = [before, after]
         .map(|side| text(side, "/spec/url").trim_end_matches('/').trim_end_matches(".git"));
+    // For charts, another protocol means another kind of server.
+    let is_same_in_git = text(after, "/kind") == "GitRepository" && is_same_repository(old, new);
     !old.is_empty()
-        && old.eq_ignore_ascii_case(new)
+        && (old.eq_ignore_ascii_case(new) || is_same_in_git)
         && before.pointer("/spec/ref") == after.pointer("/spec/ref")
+}
+
+/// Whether each source of an Application reads the repository and the revision that it did.
+fn keeps_repositories(before: &Value, after: &Value) -> bool {
+    sources(before).count() == sources(after).count()
+        && sources(before).zip(sources(after)).all(|(old, new)| {
+            is_same_repository(text(old, "/repoURL"), text(new, "/repoURL"))
+                && old.get("targetRevision") == new.get("targetRevision")
+        })
+}
+
+/// Whether each solver of an issuer has a successor for the same names. Only DNS can prove a wildcard.
+fn only_replaces_solvers(before: &Value, after: &Value) -> bool {
+    let has = |solver: &Value, challenge: &str| members(solver, challenge).next().is_some();
+    list(before, "/spec/acme/solvers").iter().all(|old| {
+        list(after, "/spec/acme/solvers").iter().any(|new| {
+            new.get("selector") == old.get("selector")
+                && (has(new, "/dns01") || (has(new, "/http01") && !has(old, "/dns01")))
+        })
+    })
 }
 
 /// Whether Kyverno's `Enforce` only moves from a policy into its rules.
