@@ -42,3 +42,20 @@ fn a_job_with_a_random_name_is_compared_with_its_last_run() {
     let text = review(&team, "sed -i s/small/large/ web/values.yaml");
     assert!(text.contains("DENIED"), "{text}");
 }
+
+#[test]
+fn a_choice_between_two_values_is_no_change() {
+    let members = (0..12).map(|number| format!("  key{number}: '{{{{ randInt 1000 1002 }}}}'\n"));
+    let template = format!(
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: b}}\ndata:\n{}",
+        String::from_iter(members)
+    );
+    let team = with_template(&template);
+    for edit in
+        ["sed -i s/one/two/ web/templates/a.yaml", "git rm -rq root; git commit -qm bare root"]
+    {
+        let text = review(&team, edit);
+        // Each field is missed once in 65,536 builds.
+        assert!(text.contains("two") && text.matches("100").count() <= 2, "{text}");
+    }
+}

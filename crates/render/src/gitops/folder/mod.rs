@@ -19,7 +19,7 @@ use serde_json::json;
 use super::RenderError;
 use super::engine::Engine;
 use super::failure::{Built, Failure};
-use super::helm::{Chart, ChartRelease, Release, Variation, is_schema, placeholder, probe};
+use super::helm::{Chart, ChartRelease, Release, is_schema, placeholder, probe};
 use super::inputs::Inputs;
 use super::kustomize::charts::without_marks;
 use super::kustomize::{Overlay, Place};
@@ -246,7 +246,7 @@ impl Engine {
     /// Whether a second run may print something else.
     pub(crate) fn may_vary(&self, sources: &FolderSources) -> Result<bool, RenderError> {
         let Content::Chart(chart, release) = sources.content()? else { return Ok(false) };
-        Ok(self.conclude(self.variation(&release.invocation(chart)))? != Variation::None)
+        Ok(self.conclude(self.variation(&release.invocation(chart)))?.may_vary())
     }
 
     /// Says where a chart uses `lookup` or the revision of its release with these values, if it does.
@@ -289,18 +289,18 @@ impl Engine {
     ) -> Result<Printed, RenderError> {
         let key = sources.digest();
         let mut conditional = sources.inputs.conditional.clone();
-        let (first, second) = match sources.content()? {
+        let (first, others) = match sources.content()? {
             Content::Chart(chart, release) => {
                 if self.conclude(self.asks_cluster(chart))? {
                     conditional.insert(key.clone());
                 }
                 self.print_chart(chart, release)?
             }
-            Content::Absent | Content::Kustomization(_) => (self.print(sources)?, None),
+            Content::Absent | Content::Kustomization(_) => (self.print(sources)?, Vec::new()),
         };
         let rewriter =
             Rewriter { placeholder: placeholder(&key), hides_secrets: job.hides_secrets };
-        let output = rewriter.rewrite(&first, second.as_deref())?;
+        let output = rewriter.rewrite(&first, &others)?;
         if output.lacks_tests && !job.helm.skip_tests {
             conditional.insert(key);
         }
@@ -312,12 +312,12 @@ impl Engine {
         Ok(Printed { text, hidden_values, secrets, build_inputs })
     }
 
-    /// The output of one run, and of a second one if it may differ.
+    /// The output of one run, and of others if it may differ.
     fn print_chart(
         &self,
         chart: &Chart,
         release: &Release,
-    ) -> Result<(Vec<u8>, Option<Vec<u8>>), RenderError> {
+    ) -> Result<(Vec<u8>, Vec<Vec<u8>>), RenderError> {
         let invocation = release.invocation(chart);
         let variation = self.conclude(self.variation(&invocation))?;
         variation.render(|zone| self.invoke(&invocation, zone))

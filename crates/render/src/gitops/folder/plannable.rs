@@ -34,33 +34,34 @@ pub(super) struct Rewriter {
 }
 
 impl Rewriter {
-    /// `second` is the output of another run.
     pub(super) fn rewrite(
         &self,
         first: &[u8],
-        second: Option<&[u8]>,
+        other_runs: &[Vec<u8>],
     ) -> Result<Plannable, RenderError> {
-        let second = second.filter(|second| *second != first);
+        let other_runs = Vec::from_iter(other_runs.iter().filter(|output| *output != first));
         if let Some(text) =
-            str::from_utf8(first).ok().filter(|text| second.is_none() && self.can_keep(text))
+            str::from_utf8(first).ok().filter(|text| other_runs.is_empty() && self.can_keep(text))
         {
             return Ok(Plannable { text: text.to_owned(), ..Plannable::default() });
         }
         let (text, documents) = parse_output(first)?;
-        let others = second.map(parse_output).transpose()?.map(|(_, documents)| documents);
-        if others.as_ref().is_some_and(|others| others.len() != documents.len()) {
+        let other_runs: Vec<_> =
+            other_runs.iter().map(|output| parse_output(output)).collect::<Result<_, _>>()?;
+        if other_runs.iter().any(|(_, others)| others.len() != documents.len()) {
             return Err(RenderError::Nondeterministic("the list of objects".to_owned()));
         }
         let mut output = Plannable::default();
         let mut copied_until = 0;
         for (position, document) in documents.iter().enumerate() {
-            let other = others.as_ref().and_then(|others| others.get(position));
-            let other = other.map_or(&document.value, |other| &other.value);
+            let versions = other_runs.iter().filter_map(|(_, others)| others.get(position));
+            let others = Vec::from_iter(versions.map(|other| &other.value));
             // Most tests have random names, so each edit would seem to replace them.
-            let is_left_out = *other != document.value && is_test(other);
+            let is_left_out =
+                others.iter().any(|other| **other != document.value && is_test(other));
             let mut object = document.value.clone();
             if !is_left_out {
-                self.rewrite_object(&mut object, other, &mut output)?;
+                self.rewrite_object(&mut object, &others, &mut output)?;
                 if object == document.value {
                     continue;
                 }
@@ -86,12 +87,14 @@ impl Rewriter {
     fn rewrite_object(
         &self,
         object: &mut Value,
-        other: &Value,
+        others: &[&Value],
         output: &mut Plannable,
     ) -> Result<(), RenderError> {
-        if !mask_value(object, other, &self.placeholder) {
-            let [kind, _, name] = other.identity();
-            return Err(RenderError::Nondeterministic(format!("{kind} {name}")));
+        for other in others {
+            if !mask_value(object, other, &self.placeholder) {
+                let [kind, _, name] = other.identity();
+                return Err(RenderError::Nondeterministic(format!("{kind} {name}")));
+            }
         }
         // A plan cannot change a secret value, and a placeholder changes with each edit.
         if self.hides_secrets || has_varying_value(&object.to_string()) {

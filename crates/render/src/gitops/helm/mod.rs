@@ -17,7 +17,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 pub(super) use chart::{Chart, is_side_values_file};
-pub(super) use varying::Variation;
+use varying::Variation;
 pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 
 use countersign_project::config::HelmOptions;
@@ -236,15 +236,14 @@ impl Engine {
     fn template(&self, chart: &Chart, release: &Release) -> Built<Arc<Output>> {
         self.step(&("helm", &chart.digest, release), |key| {
             let invocation = release.invocation(chart);
-            let (first, second) = self.variation(&invocation)?.render(|zone| {
+            let (first, others) = self.variation(&invocation)?.render(|zone| {
                 let printed = self.render_checked(chart, release, key, zone);
                 let printed = printed.map_err(|error| self.failure_of(Tool::Helm, error))?;
                 let mut objects = parse_documents("the output of Helm", &printed)?;
                 objects.retain(|one| !is_test(&one.value));
                 Built::Ok(objects)
             })?;
-            let Some(second) = second else { return Ok(first) };
-            varying::mask(first, &second, &placeholder(key))
+            varying::mask(first, &others, &placeholder(key))
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Finds the fields that differ between two builds of the same chart.
+//! Finds the fields that differ between builds of the same chart.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -14,12 +14,14 @@ use crate::gitops::value::start;
 /// Two time zones that never have the same date.
 pub(crate) const TIME_ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];
 
-/// What the output of a chart may depend on, besides its inputs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::gitops) enum Variation {
-    None,
-    Random,
-    Time,
+/// Even a choice between two values goes unnoticed in only one of 65,536 builds then.
+const RUNS_FOR_FEW_RESULTS: usize = 16;
+
+/// How a chart is run again, to see what depends on more than its inputs.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::gitops) struct Variation {
+    further_runs: usize,
+    reads_time: bool,
 }
 
 /// Matches a template action that calls one of these functions.
@@ -30,6 +32,9 @@ fn calls(functions: &str) -> Option<Regex> {
 static TIME: LazyLock<Option<Regex>> = LazyLock::new(|| calls("now|ago"));
 static RANDOM: LazyLock<Option<Regex>> =
     LazyLock::new(|| calls(r"rand[A-Z]\w*|gen[A-Z]\w*|uuidv4|shuffle|htpasswd|bcrypt|encryptAES"));
+/// Two runs of these often give the same result.
+static FEW_RESULTS: LazyLock<Option<Regex>> =
+    LazyLock::new(|| calls(r"randInt|randNumeric +[1-4]|randA\w* +[12]"));
 
 static CLUSTER: LazyLock<Option<Regex>> = LazyLock::new(|| {
     calls(r#"lookup|[$.\w)"]*(Capabilities|IsUpgrade|IsInstall|Release\.Revision)"#)
@@ -41,31 +46,35 @@ pub(super) fn asks_cluster(text: &[u8]) -> bool {
 }
 
 impl Variation {
-    /// Calls `render` with a time zone, and a second time if the result may differ.
-    pub(in crate::gitops) fn render<T, E>(
-        self,
-        render: impl Fn(&str) -> Result<T, E>,
-    ) -> Result<(T, Option<T>), E> {
-        if self == Self::None {
-            return Ok((render("UTC")?, None));
-        }
-        let [west, east] = TIME_ZONES;
-        let first = render(west)?;
-        if self == Self::Time {
-            std::thread::sleep(Duration::from_secs(1));
-        }
-        Ok((first, Some(render(east)?)))
-    }
-
     pub(super) fn of<'t>(texts: impl Iterator<Item = &'t [u8]> + Clone) -> Self {
         let any = |pattern: &Option<Regex>| {
             pattern.as_ref().is_none_or(|pattern| texts.clone().any(|text| pattern.is_match(text)))
         };
-        match (any(&TIME), any(&RANDOM)) {
-            (true, _) => Self::Time,
-            (false, true) => Self::Random,
-            (false, false) => Self::None,
+        let (reads_time, is_random) = (any(&TIME), any(&RANDOM));
+        let further_runs = if is_random && any(&FEW_RESULTS) {
+            RUNS_FOR_FEW_RESULTS
+        } else {
+            usize::from(is_random || reads_time)
+        };
+        Self { further_runs, reads_time }
+    }
+
+    pub(in crate::gitops) fn may_vary(self) -> bool {
+        self.further_runs > 0
+    }
+
+    /// Calls `render` with a time zone, and again if the result may differ.
+    pub(in crate::gitops) fn render<T, E>(
+        self,
+        render: impl Fn(&str) -> Result<T, E>,
+    ) -> Result<(T, Vec<T>), E> {
+        let [west, east] = TIME_ZONES;
+        let first = render(if self.may_vary() { west } else { "UTC" })?;
+        if self.reads_time {
+            std::thread::sleep(Duration::from_secs(1));
         }
+        let others = (0..self.further_runs).map(|_| render(east)).collect::<Result<_, _>>()?;
+        Ok((first, others))
     }
 }
 
@@ -75,21 +84,23 @@ pub(crate) fn placeholder(inputs: &str) -> String {
     format!("{VARYING_VALUE}{}", start(inputs, 32))
 }
 
-/// Puts `placeholder` into every field that differs.
+/// Puts `placeholder` into every field that differs in another run.
 pub(super) fn mask(
     mut first: Vec<Object>,
-    second: &[Object],
+    other_runs: &[Vec<Object>],
     placeholder: &str,
 ) -> Built<Vec<Object>> {
-    let same_shape = first.len() == second.len()
-        && first
-            .iter_mut()
-            .zip(second)
-            .all(|(a, b)| mask_value(&mut a.value, &b.value, placeholder));
-    match same_shape {
-        true => Ok(first),
-        false => Err(Failure::new("the chart renders other objects or fields each time")),
+    for other in other_runs {
+        let same_shape = first.len() == other.len()
+            && first
+                .iter_mut()
+                .zip(other)
+                .all(|(a, b)| mask_value(&mut a.value, &b.value, placeholder));
+        if !same_shape {
+            return Err(Failure::new("the chart renders other objects or fields each time"));
+        }
     }
+    Ok(first)
 }
 
 /// Puts `placeholder` into every scalar that differs. Returns whether nothing else does.
