@@ -64,3 +64,17 @@ fn beside_a_release_only_the_hook_of_its_chart_is_not_deleted() {
         assert_eq!(text.contains("deletes no run of it"), !is_deleted, "{edit}\n{text}");
     }
 }
+
+#[test]
+fn a_committed_hook_that_goes_with_its_release_is_deleted() {
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/kustomization.yaml", "resources:\n- release.yaml\n- job.yaml\n- a.yaml\n"),
+        ("app/release.yaml", RELEASE),
+        ("app/job.yaml", &helm_hook("web")),
+        ("app/a.yaml", &config_map("a")),
+        ("chart/Chart.yaml", CHART),
+    ]);
+    let text = review(&team, "sed -i '/job/d; /release/d' app/kustomization.yaml");
+    assert!(text.contains("2 to destroy") && !text.contains("is a hook"), "{text}");
+}

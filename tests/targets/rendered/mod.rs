@@ -18,6 +18,7 @@ mod generated;
 mod guards;
 mod hidden_values;
 mod hooks;
+mod leftovers;
 mod mistakes;
 mod new_entry_points;
 mod nothing_invented;

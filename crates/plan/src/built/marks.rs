@@ -13,7 +13,7 @@ pub const OBJECTS_LISTED: &str = "countersign.invalid/objects-listed";
 /// Marks the old side of an object that a controller may delete. See [`Cause`].
 pub const CAUSE: &str = "countersign.invalid/cause";
 /// Beside a cause, the application that it is about, as `Kind namespace/name`. The new side has the
-/// new owner.
+/// new owner. Without a cause, it names the HelmRelease that has run the object as a hook.
 pub const OWNER: &str = "countersign.invalid/owner";
 /// Marks a new object of a suspended application, which cannot take the place of a deleted one yet.
 pub const WAITING: &str = "countersign.invalid/waiting";

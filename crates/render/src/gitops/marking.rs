@@ -15,7 +15,7 @@ use super::discover::Node;
 use super::engine::Setup;
 use super::failure::Built;
 use super::manifests::{Layout, record};
-use super::ownership::{Fate, Risk, Transition};
+use super::ownership::{Fate, Risk, Transition, is_kept_definition};
 use super::placement::Placed;
 use super::value::{Fields, items_mut, parse};
 
@@ -32,6 +32,8 @@ pub(super) struct Marker<'t, 'd> {
     marks_edits: bool,
     /// Before edition 2, an old generation of a ConfigMap that is not pruned is a record.
     pairs_generations: bool,
+    /// Before edition 2, the hook of a release has no mark.
+    marks_hooks: bool,
 }
 
 /// Renames the annotations of a manifest that would pass for marks.
@@ -118,10 +120,6 @@ fn unused_generations(old: &Layout<'_>, new: &Layout<'_>) -> BTreeSet<String> {
     paths_by_hash.into_values().flatten().cloned().collect()
 }
 
-fn is_kept_definition(file: &Placed, owner: &Node) -> bool {
-    file.is_chart_crd && owner.application.kind == Kind::HelmRelease
-}
-
 impl<'t, 'd> Marker<'t, 'd> {
     pub(super) fn new(
         transition: &'t Transition<'d>,
@@ -143,6 +141,7 @@ impl<'t, 'd> Marker<'t, 'd> {
             fully_known,
             marks_edits,
             pairs_generations: setup.reads_more,
+            marks_hooks: setup.reads_more,
         }
     }
 
@@ -196,7 +195,7 @@ impl<'t, 'd> Marker<'t, 'd> {
                 _ if self.transition.is_root_missing => {
                     risk = risk.or_else(|| Some(Risk::new(Cause::RootMissing, owner)));
                 }
-                _ if is_kept_definition(file, owner) => {
+                _ if is_kept_definition(file.is_chart_crd, owner) => {
                     reasons.push("Helm does not delete what is in `crds`".to_owned());
                 }
                 Fate::LeftBehind(reason) => reasons.push(reason),
@@ -216,9 +215,12 @@ impl<'t, 'd> Marker<'t, 'd> {
             file.text = record("Ownership", &name, &fields).text;
             return Ok(());
         }
+        let release = self.release_of_hook(&object, owners);
         let mut marks = Vec::new();
         if let Some(Risk { cause, owner }) = &risk {
             marks.extend([(CAUSE, cause.as_str()), (OWNER, owner.as_str())]);
+        } else if let Some(release) = &release {
+            marks.push((OWNER, release.as_str()));
         }
         // A root application that prunes itself still has a build, but takes all of that with it.
         let id = application_id(&object, owners);
@@ -227,6 +229,14 @@ impl<'t, 'd> Marker<'t, 'd> {
             marks.push((OBJECTS_LISTED, Listed::WithDescendants.as_str()));
         }
         add_marks(file, &marks)
+    }
+
+    /// The HelmRelease that runs an object as a hook. A Kustomization would prune it like any other.
+    fn release_of_hook(&self, object: &Value, owners: &[&Node]) -> Option<String> {
+        let is_hook = self.marks_hooks
+            && !object.annotation("helm.sh/hook").is_empty()
+            && owners.iter().all(|owner| owner.application.kind == Kind::HelmRelease);
+        owners.first().filter(|_| is_hook).map(|owner| owner.application.id())
     }
 
     /// Marks an object that both sides have.
@@ -252,7 +262,8 @@ impl<'t, 'd> Marker<'t, 'd> {
             return Ok(());
         }
         let object = read(file)?;
-        let mut deleting = owners.iter().filter(|owner| !is_kept_definition(file, owner));
+        let mut deleting =
+            owners.iter().filter(|owner| !is_kept_definition(file.is_chart_crd, owner));
         let risk = deleting.find_map(|owner| match still_has(owner) {
             true => self.transition.recreation_risk(&object, owner),
             false => self.transition.move_risk(&object, owner),

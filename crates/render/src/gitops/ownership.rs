@@ -3,12 +3,13 @@
 //! Controllers work independently and in no order. An owner that loses an object may prune it before
 //! another takes it over, and may build a new commit while it still has its old settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_plan::built::marks::Cause;
 use serde_json::Value;
 
 use super::application::{Application, ENTRY_POINT, Kind};
+use super::capabilities::apis_of;
 use super::discover::{Deployment, Node};
 use super::engine::Engine;
 use super::failure::Built;
@@ -26,6 +27,8 @@ pub(super) struct Transition<'d> {
     by_id: BTreeMap<String, Vec<&'d Node>>,
     /// What each removed application may prune before it is deleted, by its address.
     last_syncs: BTreeMap<*const Node, Dropped>,
+    /// By cluster, the APIs that outlive their applications.
+    kept_apis: BTreeMap<String, BTreeSet<String>>,
     /// Whether the change removes the folder that the controller's root points at.
     pub(super) is_root_missing: bool,
     /// As in the set-up of the engine. Without it, builds must equal those of earlier releases.
@@ -76,10 +79,14 @@ impl<'d> Transition<'d> {
             after,
             by_id,
             last_syncs: BTreeMap::new(),
+            kept_apis: BTreeMap::new(),
             is_root_missing,
             reads_more: engine.setup.reads_more,
         };
         transition.last_syncs = transition.find_last_syncs(engine)?;
+        if transition.reads_more {
+            transition.kept_apis = transition.find_kept_apis(engine)?;
+        }
         Ok(transition)
     }
 
@@ -124,6 +131,9 @@ impl<'d> Transition<'d> {
         let Some(setting) = when_dropped(object, &new.application, controller) else {
             return match self.unbuilt_provider(old, new) {
                 Some(provider) => Fate::AtRisk(Risk::new(Cause::Unbuilt, provider)),
+                None if self.only_loses_kept_apis(old, new) => {
+                    left_behind(old, "the API that its chart asks for stays in the cluster")
+                }
                 None => Fate::Deleted,
             };
         };
@@ -261,6 +271,39 @@ impl<'d> Transition<'d> {
         has_same_files && !old.inputs.values.iter().any(is_edited)
     }
 
+    /// Whether a chart renders other objects here only because definitions have left Git, although the
+    /// cluster keeps them.
+    fn only_loses_kept_apis(&self, old: &Node, new: &Node) -> bool {
+        let mut lost = old.inputs.apis.difference(&new.inputs.apis).peekable();
+        let kept_apis = self.kept_apis.get(&old.application.destination);
+        lost.peek().is_some()
+            && lost.all(|api| kept_apis.is_some_and(|kept| kept.contains(api)))
+            && new.inputs.apis.is_subset(&old.inputs.apis)
+            && new.inputs.downloads == old.inputs.downloads
+            && new.application.spec() == old.application.spec()
+            && self.has_same_inputs(old)
+    }
+
+    /// The APIs whose definitions stay in each cluster, although their applications are removed.
+    fn find_kept_apis(&self, engine: &Engine) -> Built<BTreeMap<String, BTreeSet<String>>> {
+        let mut kept_apis = BTreeMap::<String, BTreeSet<String>>::new();
+        for owner in self.before.nodes.iter().filter(|old| self.successors(old).is_empty()) {
+            let Some(output) = owner.output.as_ref().filter(|output| !output.apis.is_empty())
+            else {
+                continue;
+            };
+            for object in engine.objects(output)? {
+                if is_kept_definition(object.is_chart_crd, owner)
+                    || matches!(self.fate(&object.value, owner), Fate::LeftBehind(_))
+                {
+                    let cluster = owner.application.destination.clone();
+                    kept_apis.entry(cluster).or_default().extend(apis_of(&object.value));
+                }
+            }
+        }
+        Ok(kept_apis)
+    }
+
     /// The application that gave a chart one of its APIs, and cannot be built after the change.
     fn unbuilt_provider(&self, old: &Node, new: &Node) -> Option<&'d Node> {
         let lost: Vec<&String> = old.inputs.apis.difference(&new.inputs.apis).collect();
@@ -288,6 +331,11 @@ impl Node {
                 && object.text_or("metadata/namespace", default) == child.namespace()
         })
     }
+}
+
+/// Helm deletes nothing that is in the `crds` of a chart.
+pub(super) fn is_kept_definition(is_chart_crd: bool, owner: &Node) -> bool {
+    is_chart_crd && owner.application.kind == Kind::HelmRelease
 }
 
 fn has_new_gap(old: &Node, new: &Node) -> bool {

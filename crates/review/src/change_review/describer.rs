@@ -1,6 +1,6 @@
 //! Describes the change of one object: its fields, its risk and its notes.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file;
@@ -10,7 +10,6 @@ use countersign_plan::built::{is_varying, marks, secrets};
 use countersign_risk::objects::assessment::Assessment;
 use countersign_risk::objects::object_fields::annotation;
 
-use super::hooks::Hooks;
 use super::ignored_edits::IgnoredEdits;
 use super::noise::{NoiseFilter, Omission, Omitted};
 use super::object::{self, Description, Mark, ObjectChange, Part, Restart, Risk};
@@ -29,7 +28,6 @@ pub(super) struct Describer<'d> {
     masker: Option<&'d PageMasker>,
     noise: NoiseFilter,
     ignored_edits: IgnoredEdits<'d>,
-    hooks: OnceLock<Hooks<'d>>,
 }
 
 impl<'d> Describer<'d> {
@@ -40,7 +38,7 @@ impl<'d> Describer<'d> {
     ) -> Self {
         let effect = &page.plan.effect;
         let (noise, ignored_edits) = (NoiseFilter::new(effect), IgnoredEdits::new(effect));
-        Self { page, context, masker, noise, ignored_edits, hooks: OnceLock::new() }
+        Self { page, context, masker, noise, ignored_edits }
     }
 
     pub(super) fn describe(&self, item: &ChangeItem) -> Option<ObjectChange> {
@@ -111,7 +109,7 @@ impl<'d> Describer<'d> {
         }
         let is_dropped_hook = item.verb == Verb::Delete
             && item.class < Class::Outage
-            && self.hooks.get_or_init(|| Hooks::new(self.page.plan)).runs_as_hook(&change);
+            && hooks::runs_as_hook(target, original);
         if is_dropped_hook && description.risk.flags.is_empty() {
             description.effects = vec![vec![Span::text(hooks::describe_dropped(&change))]];
         }
@@ -153,6 +151,15 @@ impl<'d> Describer<'d> {
                 description.risk.flags.remove(&Flag::Admission);
                 description.verb = if omitted.is_empty() { Verb::Keep } else { Verb::Update };
             }
+        }
+        if item.verb == Verb::Update
+            && item.class < Class::Outage
+            && description.risk.flags.is_empty()
+            && variables::only_become_unknown(&description, self.page.plan)
+        {
+            description.restart = Restart::None;
+            description.effects =
+                vec![vec![Span::text("stays the same, unless the variable is set")]];
         }
         let gets_variables = item.verb == Verb::Update
             && !item.is_refused

@@ -1,9 +1,9 @@
-//! Tells whether an edit only puts variables in place of values, so that it may change nothing.
+//! Tells whether an object only gets variables in place of values, so that it may not change at all.
 
 use std::cmp::Reverse;
 
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_plan::built::placeholder;
+use countersign_plan::built::{UNKNOWN_VALUE, placeholder};
 
 use super::object::Description;
 use crate::field_change::FieldView;
@@ -27,6 +27,33 @@ pub(super) fn replace_all_values(description: &Description, plan: &PlanDocument)
     };
     description.fields().next().is_some()
         && description.fields().all(|field| may_be_equal(field) == Some(true))
+}
+
+/// Whether each changed field only gets a placeholder where an unset variable gave nothing. That happens
+/// if a source of variables leaves Git, since the cluster could still have it.
+pub(super) fn only_become_unknown(description: &Description, plan: &PlanDocument) -> bool {
+    let has_placeholder = |field: &FieldView| {
+        let sides = field.before.as_ref().zip(field.after.as_ref());
+        sides.is_some_and(|(old, new)| only_gains_placeholders(old, new))
+    };
+    plan.effect.target.is_flux()
+        && description.fields().next().is_some()
+        && description.fields().all(has_placeholder)
+        && added_placeholders(plan).is_empty()
+}
+
+fn only_gains_placeholders(old: &str, new: &str) -> bool {
+    let is_separator = |c: char| !c.is_ascii_lowercase() && !c.is_ascii_digit() && c != '-';
+    // The text that follows a placeholder runs into its name.
+    let is_same_word = |(old, new): (&str, &str)| {
+        let around = new.split_once(UNKNOWN_VALUE);
+        old == new
+            || around.is_some_and(|(start, name)| {
+                old.strip_prefix(start).is_some_and(|end| name.ends_with(end))
+            })
+    };
+    old.matches(is_separator).eq(new.matches(is_separator))
+        && old.split(is_separator).zip(new.split(is_separator)).all(is_same_word)
 }
 
 /// The placeholders of the variables in added lines, the longest first. A placeholder alone does not
