@@ -12,13 +12,13 @@ use countersign_plan::built::marks::Cause;
 use countersign_plan::built::records::{self, Record};
 use countersign_plan::built::without_built_fields;
 use countersign_project::config::Config;
-use countersign_project::git::ObjectId;
+use countersign_project::git::{BranchStep, ObjectId};
 use serde_json::Value;
 
 use crate::diff::BuildDiff;
 use crate::{Builds, Manifests, RenderError};
 
-/// How many commits are searched for one that builds.
+/// How many of the latest commits may have broken the build, and how many of those that edit the repaired files.
 const MAX_EARLIER_COMMITS: usize = 10;
 
 impl Builds {
@@ -33,7 +33,7 @@ impl Builds {
         config: &Config,
         environment: &Label,
         target: &Label,
-        before: &ObjectId,
+        [before, after]: [&ObjectId; 2],
         diff: &mut BuildDiff,
     ) -> Result<(), RenderError> {
         let repaired = diff.repaired_applications();
@@ -41,17 +41,41 @@ impl Builds {
         {
             return Ok(());
         }
-        // A tree has no history.
-        let steps = self.repository().branch_steps(before, MAX_EARLIER_COMMITS).unwrap_or_default();
-        for earlier in steps.iter().filter_map(|step| step.parent.as_ref()) {
-            let since = self.compare(config, environment, target, earlier, before)?;
-            if let Some(breaking) = since.filter(|since| since.breaks_any_of(&repaired)) {
-                let last_build = self.build(config, environment, target, earlier)?;
-                diff.keep_unchanged(&breaking.into_stranded_paths(), &repaired, &last_build);
+        let breaking = |earlier: &ObjectId, later: &ObjectId| {
+            let change = self.compare(config, environment, target, earlier, later)?;
+            Ok::<_, RenderError>(change.filter(|change| change.breaks_any_of(&repaired)))
+        };
+        for BranchStep { id, parent, .. } in self.suspects(before, after)? {
+            if let Some(earlier) = parent
+                && breaking(&earlier, &id)?.is_some()
+                && let Some(since) = breaking(&earlier, before)?
+            {
+                let last_build = self.build(config, environment, target, &earlier)?;
+                diff.keep_unchanged(&since.into_stranded_paths(), &repaired, &last_build);
                 break;
             }
         }
         Ok(())
+    }
+
+    /// The commits that may have broken a build, newest first.
+    fn suspects(
+        &self,
+        before: &ObjectId,
+        after: &ObjectId,
+    ) -> Result<Vec<BranchStep>, RenderError> {
+        let repaired_files = self.changed_paths(before, after)?;
+        let repository = self.repository();
+        // A tree has no history.
+        let mut steps = repository.branch_steps(before, MAX_EARLIER_COMMITS).unwrap_or_default();
+        let Some(oldest) = steps.last().and_then(|step| step.parent.clone()) else {
+            return Ok(steps);
+        };
+        let edits = repository.commits_changing(&oldest, &repaired_files).unwrap_or_default();
+        for commit in edits.iter().rev().take(MAX_EARLIER_COMMITS) {
+            steps.extend(repository.branch_steps(commit, 1).unwrap_or_default());
+        }
+        Ok(steps)
     }
 }
 

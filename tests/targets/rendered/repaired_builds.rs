@@ -74,3 +74,19 @@ fn a_repair_keeps_the_settings_that_took_effect_without_a_build() {
     );
     assert!(text.contains("[identity]"), "{text}");
 }
+
+#[test]
+fn a_build_that_broke_long_ago_is_recalled_too() {
+    let team = without_project(&[
+        ("app/kustomization.yaml", "resources: [role.yaml]\n"),
+        ("app/role.yaml", SECRET_READER),
+        ("cluster/app.yaml", FLUX),
+    ]);
+    let text = review(
+        &team,
+        "sed -i s/role/rule/ app/kustomization.yaml; git commit -qam break
+        for day in $(seq 25); do git commit -qm $day --allow-empty; done
+        sed -i s/rule/role/ app/kustomization.yaml",
+    );
+    assert!(text.contains("Repairs the build") && !text.contains("DENIED"), "{text}");
+}

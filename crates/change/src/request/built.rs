@@ -129,8 +129,13 @@ impl ChangeSet {
         };
         if !self.binds_guesses {
             diff = diff.without_guesses();
-            let recalled =
-                builds.recall_last_build(config, &name.0, &name.1, &self.before, &mut diff);
+            let recalled = builds.recall_last_build(
+                config,
+                &name.0,
+                &name.1,
+                [&self.before, &self.after],
+                &mut diff,
+            );
             recalled.map_err(|error| error.of_target(&name.1))?;
         }
         let folder = settings.folder.prefix();
