@@ -42,6 +42,25 @@ pub(super) fn about_unused_base(
     })
 }
 
+/// Says how an overlay is taken that is included by this target, or that is this target and included by another.
+pub(super) fn about_included_overlays(
+    target: &DirectoryTarget,
+    included_overlays: &BTreeMap<String, String>,
+    is_target: impl Fn(&str) -> bool,
+) -> Vec<String> {
+    let directory = target.path.as_str();
+    let assumption = |(inner, outer): (&String, &String)| {
+        if inner == directory {
+            Some(format!("{inner}/ is deployed by itself, and not only as a part of {outer}/"))
+        } else if outer == directory && split(inner).0 == split(outer).0 && !is_target(inner) {
+            Some(format!("{inner}/ is only deployed as a part of the overlays that include it"))
+        } else {
+            None
+        }
+    };
+    included_overlays.iter().filter_map(assumption).collect()
+}
+
 /// A cluster whose FluxInstance follows a tag gets a change later than those that follow the branch.
 fn about_tag(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
     if target.render != Some(Renderer::Flux) {

@@ -16,7 +16,7 @@ use countersign_project::config::{Config, Exclude, Target};
 use countersign_project::environment_names::{environment_in, or_default};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::discovery::builds::{directories_of_bases, is_sample};
+use countersign_render::discovery::builds::{directories_of_bases, included_overlays, is_sample};
 use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 use countersign_render::modules::is_documentation;
@@ -85,6 +85,10 @@ impl Discovered {
     pub(super) fn report_to(self, diff: &mut Diff) {
         let (mut lone_charts, mut lone_overlays) = (BTreeSet::new(), BTreeSet::new());
         let bases = LazyCell::new(|| directories_of_bases(&self.files));
+        let included = LazyCell::new(|| included_overlays(&self.files));
+        let is_target = |path: &str| {
+            self.config.all_targets().any(|(.., target)| overlay_path(target) == Some(path))
+        };
         for plan in diff.drafts.iter().map(|draft| draft.plan.document()) {
             let proposal = &plan.proposal;
             if let Ok(target) = self.config.target(&proposal.environment, &proposal.target)
@@ -101,6 +105,9 @@ impl Discovered {
                     let as_base = installers::about_unused_base(directory, &bases);
                     lone_overlays.extend(as_base.is_none().then(|| directory.path.prefix()));
                     diff.assumptions.extend(as_base);
+                    diff.assumptions.extend(installers::about_included_overlays(
+                        directory, &included, is_target,
+                    ));
                 }
             }
         }

@@ -109,3 +109,33 @@ fn a_directory_that_its_parent_does_not_list_is_named() {
     let text = review(&team, "true");
     assert!(text.contains("app/db/, which the kustomization above it does not list"), "{text}");
 }
+
+#[test]
+fn an_overlay_that_another_includes_is_a_stage_of_clusters_or_a_stated_guess() {
+    for (inner, outer, targets, assumed) in [
+        ("stages/prod", "clusters/east", "1 to change", ""),
+        (
+            "overlays/staging",
+            "overlays/prod",
+            "2 to change",
+            "overlays/staging/ is deployed by itself",
+        ),
+        (
+            "overlays/east",
+            "overlays/west",
+            "1 to change",
+            "overlays/east/ is only deployed as a part",
+        ),
+        ("overlays/common", "overlays/west", "1 to change", ""),
+    ] {
+        let team = without_project(&[
+            ("base/web.yaml", WEB),
+            ("base/kustomization.yaml", "resources: [web.yaml]\n"),
+            (&format!("{inner}/kustomization.yaml"), "resources: [../../base]\nnamespace: a\n"),
+            (&format!("{outer}/kustomization.yaml"), &format!("resources: [../../{inner}]\n")),
+        ]);
+        let text = review(&team, "sed -i s/web:1/web:2/ base/web.yaml");
+        assert!(text.contains(targets) && text.contains(assumed), "{text}");
+        assert_eq!(text.contains("Assumed"), !assumed.is_empty(), "{text}");
+    }
+}

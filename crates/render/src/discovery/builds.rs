@@ -11,6 +11,7 @@ use countersign_manifest::object;
 use countersign_project::config::{DirectoryTarget, TargetPath};
 use countersign_project::environment_names::{
     environment_in, environment_of_folder, environment_of_variant, is_environment_name,
+    is_variant_folder,
 };
 use serde_json::{Value, json};
 
@@ -23,6 +24,8 @@ use crate::gitops::source_prefix;
 pub const DEFAULT_NAMESPACE: &str = "default";
 /// Folders that keep parts for overlays elsewhere, whether or not each part is in use.
 const LIBRARY_FOLDERS: [&str; 4] = ["base", "bases", "bundles", "components"];
+/// Overlays that only hold what those beside them have in common.
+const SHARED_OVERLAYS: [&str; 3] = ["base", "common", "shared"];
 /// Folders whose overlays and charts show or test something. `test` is often an environment.
 const SAMPLE_FOLDERS: [&str; 6] = ["docs", "example", "examples", "fixtures", "testdata", "tests"];
 
@@ -195,6 +198,23 @@ pub fn directories_of_bases(files: &RepositoryFiles) -> BTreeMap<String, String>
     found
 }
 
+/// The overlays that others include, each with one of those. Nothing in Git tells whether such an overlay
+/// is also deployed by itself.
+pub fn included_overlays(files: &RepositoryFiles) -> BTreeMap<String, String> {
+    let all = Kustomizations::read(files);
+    let may_be_deployed = |folder: &&String| {
+        let (above, name) = split(folder);
+        let is_variant = is_variant_folder(split(above).1) && !SHARED_OVERLAYS.contains(&name);
+        (is_variant || is_environment_name(name)) && all.is_overlay(folder)
+    };
+    let mut found = BTreeMap::new();
+    for (outer, kustomization) in &all.by_folder {
+        let inner = kustomization.entries.iter().filter(may_be_deployed);
+        found.extend(inner.map(|inner| (inner.clone(), outer.clone())));
+    }
+    found
+}
+
 struct Kustomization {
     file: String,
     document: Value,
@@ -260,14 +280,24 @@ impl<'f> Kustomizations<'f> {
     /// Whether it is an overlay such as `staging`, which is deployed although `prod` includes it.
     fn is_environment(&self, folder: &str) -> bool {
         let (above, name) = split(folder);
-        let includes_neighbour = |own: &Kustomization| {
-            own.entries
-                .iter()
-                .any(|entry| !is_within(entry, folder) && self.by_folder.contains_key(entry))
+        let is_cluster = |folder: &str| ancestors(folder).any(|dir| split(dir).1 == "clusters");
+        let is_stage_of_clusters = || {
+            !is_cluster(folder)
+                && self
+                    .by_folder
+                    .keys()
+                    .any(|outer| is_cluster(outer) && self.includes(outer, folder))
         };
         is_environment_name(name)
             && !ancestors_and_root(above).any(|outer| self.includes(outer, folder))
-            && self.by_folder.get(folder).is_some_and(includes_neighbour)
+            && self.is_overlay(folder)
+            && !is_stage_of_clusters()
+    }
+
+    /// Whether it builds on a kustomization outside its own folder.
+    fn is_overlay(&self, folder: &str) -> bool {
+        let mut entries = self.by_folder.get(folder).into_iter().flat_map(|own| &own.entries);
+        entries.any(|entry| !is_within(entry, folder) && self.by_folder.contains_key(entry))
     }
 
     fn includes(&self, outer: &str, inner: &str) -> bool {
