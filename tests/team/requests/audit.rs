@@ -199,6 +199,19 @@ fn a_first_parent_from_before_the_project_brings_no_first_rules() {
 }
 
 #[test]
+fn a_merge_under_a_pushed_configuration_is_not_called_ready() {
+    let office = office_with_approved_branch();
+    office.ok("git merge -q --no-ff -m Merge one; git push -q origin main");
+    office.says("cs status", 0, ": ready");
+    office.ok("echo '# Pushed' >> countersign.toml; save; git push -q origin main");
+    let text = office.says("cs status", 0, "the configuration on this branch is not approved");
+    assert!(!text.contains(": ready"), "{text}");
+    office.ok("mkdir -p .github/workflows; echo 'run: countersign ci merged --rules-since HEAD' > .github/workflows/apply.yml
+        save; git push -q origin main");
+    office.says("cs status", 0, ": ready");
+}
+
+#[test]
 fn the_revert_of_a_pushed_configuration_is_not_told_to_revert() {
     let office = office_with_approved_branch();
     office.ok("git merge -q --no-ff -m Merge one; echo '# Pushed' >> countersign.toml; save; git push -q origin main");

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_change::request::{RecordedMerges, RequestError, WorkTree, protected_tip};
+use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Digest;
 use countersign_plan::Plan;
 use countersign_project::files::line_endings::crlf_to_lf;
@@ -16,6 +17,7 @@ use super::FollowUps;
 use super::follow_up::NAME_INFIX;
 use crate::Session;
 use crate::pull_requests::merged_records::remaining_refs;
+use crate::rules::rule_history;
 use crate::session::checkout;
 
 /// The protected branch and its records, as they were last fetched.
@@ -64,6 +66,17 @@ impl ProtectedBranch {
     pub(crate) fn of_job(tree: &WorkTree, head: &ObjectId) -> Result<Self, WorkflowError> {
         let tip = protected_tip(tree)?.unwrap_or_else(|| head.clone());
         Ok(Self { recorded: RecordedMerges::read(tree)?, tree: tree.clone(), tip })
+    }
+
+    /// Why no job applies a merge, if the configuration is known to lack its approval.
+    pub(crate) fn refusal_of_rules(&self, session: &mut Session<'_>) -> Option<WorkflowError> {
+        let Self { tree, tip, .. } = self;
+        // The records that are fetched already nearly always do.
+        rule_history::ensure_approved_since(tree, tip, None, session).err()?;
+        let refusal = rule_history::ensure_approved(tree, tip, None, session).err()?;
+        // Only a workflow knows from which commit an administrator has reset the rules.
+        let resets = tree.repository().files_with_text(tip, ":/*.yml", "--rules-since").ok()?;
+        (refusal.code() == Code::ApprovalRequired && resets.is_empty()).then_some(refusal)
     }
 
     /// The merge that has recorded or committed exactly this plan.

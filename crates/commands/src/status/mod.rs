@@ -221,6 +221,7 @@ pub fn status(
             for status in found.iter_mut().filter(|status| is_open(status)) {
                 mark_if_superseded(status, &branch, &trusted, session);
             }
+            mark_if_rules_unapproved(&mut found, &branch, session);
         }
     }
     Ok(found)
@@ -234,6 +235,24 @@ fn comes_after_others(status: &PlanStatus, trusted: &Trusted) -> bool {
     target.is_ok_and(|target| {
         !trusted.config.applied_before(&proposal.environment, target).is_empty()
     })
+}
+
+/// A plan may pass under the configuration of this checkout, but its job also asks who has approved that.
+fn mark_if_rules_unapproved(
+    plans: &mut [PlanStatus],
+    branch: &ProtectedBranch,
+    session: &mut Session<'_>,
+) {
+    let awaits_job = |plan: &PlanStatus| plan.merged_unapplied && plan.state == PlanState::Ready;
+    if plans.iter().any(awaits_job)
+        && let Some(refusal) = branch.refusal_of_rules(session)
+    {
+        for plan in plans.iter_mut().filter(|plan| awaits_job(plan)) {
+            plan.state = PlanState::Broken;
+            plan.next = refusal.hints().first().cloned().unwrap_or_default();
+            plan.refusals.insert(0, refusal.clone());
+        }
+    }
 }
 
 /// Nobody is told to approve or apply what later merges have changed.
