@@ -86,15 +86,17 @@ fn what_a_proposal_may_not_say_is_refused() {
 fn a_mistyped_replacement_is_not_said_to_be_done() {
     let world = World::new("tofu", MODULE);
     world.applied();
-    let proposal = json!({
-        "apiVersion": "countersign/v1", "kind": "Proposal", "name": "typo",
-        "operations": [{"module": {"replace": ["shelf_file.noe"]}}],
-    });
-    world.write("answer.json", &proposal.to_string());
-    world
-        .run(&["plan", "-f", "answer.json"])
-        .exits(1)
-        .says(&["shelf_file.noe", "no such instance"]);
+    for addresses in [json!(["shelf_file.noe"]), json!(["shelf_file.one", "shelf_file.noe"])] {
+        let proposal = json!({
+            "apiVersion": "countersign/v1", "kind": "Proposal", "name": "typo",
+            "operations": [{"module": {"replace": addresses}}],
+        });
+        world.write("answer.json", &proposal.to_string());
+        world
+            .run(&["plan", "-f", "answer.json"])
+            .exits(1)
+            .says(&["shelf_file.noe", "no such instance"]);
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ use countersign_manifest::document::root_module::{ModuleSource, RootModule};
 use countersign_project::custody::vault;
 use countersign_render::modules::{LOCK_FILE, Storage as _};
 use countersign_risk::rules::module_types::{self, StoredContent};
-use countersign_target::values::{entries, join_path, member, str_field, to_text};
+use countersign_target::values::{entries, items, join_path, member, str_field, to_text};
 use serde_json::Value;
 
 use super::configuration::Configuration;
@@ -44,7 +44,10 @@ impl ModuleObserver<'_> {
         let mut projection =
             projection::from_plan_json(document, configuration, &self.operation, mask)?;
         // Terraform ignores an address that matches nothing.
-        if let Some(address) = self.body.replace.first().filter(|_| projection.changes.is_empty()) {
+        let is_planned = |address: &&String| {
+            items(document, "resource_changes").any(|one| str_field(one, "address") == *address)
+        };
+        if let Some(address) = self.body.replace.iter().find(|address| !is_planned(address)) {
             let message = format!("`replace` names {address}, but the module has no such instance");
             return Err(self.operation_error(message));
         }
