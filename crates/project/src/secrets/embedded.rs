@@ -104,6 +104,8 @@ mod tests {
              data:\n    a: stays-visible\nEOF\nfi\n",
             "kind: Secret\nstringData:\n{{- if .on }}\n  a: HIDE\n{{- else }}\n  a: \"HIDE\"\n{{- end }}\n  \
              {{ .key }}: HIDE\n",
+            "cat <<EOF\nkind: Secret\nmetadata:\n$LABELS\ndata:\n${MORE}\n  a: HIDE\nEOF\n",
+            "set -e\necho \"\nkind: Secret\ndata:\n  a: HIDE\" | kubectl apply -f -\n",
             "cat <<EOF\nitems:\n- data:\n    a: stays-visible\n- kind: Secret\n  data:\n    a: HIDE\n\
              - data:\n    a: visible-too\nEOF\n",
         ] {

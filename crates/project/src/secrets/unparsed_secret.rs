@@ -5,7 +5,7 @@ use countersign_manifest::mask::SECRET_DATA_FIELDS;
 
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// A line that is neither empty nor a comment.
+/// A line that is not empty, a comment or a variable.
 struct Line<'t> {
     /// Where the text begins, after the indentation and the dash of a list item.
     column: usize,
@@ -19,7 +19,9 @@ impl<'t> Line<'t> {
         let rest = item.unwrap_or(line).trim_start();
         let column = line.len() - rest.len();
         let text = rest.split(" #").next().unwrap_or(rest).trim_end();
-        let has_content = !text.is_empty() && !text.starts_with('#');
+        // A shell replaces such a line of a here-document with indented ones.
+        let is_variable = column == 0 && text.starts_with('$');
+        let has_content = !text.is_empty() && !text.starts_with('#') && !is_variable;
         has_content.then_some(Self { column, text, begins_item: item.is_some() })
     }
 
@@ -68,5 +70,11 @@ fn values_of<'t>(secret: &[Line<'t>], column: usize) -> impl Iterator<Item = &'t
             && field.member().is_some_and(|(key, _)| SECRET_DATA_FIELDS.contains(&key))
     });
     let lines = data.flat_map(|(_, lines)| lines);
-    lines.map(|line| line.member().map_or(line.text, |(_, value)| value))
+    lines.map(|line| before_closing_quote(line.member().map_or(line.text, |(_, value)| value)))
+}
+
+/// The last value of `echo "…" | kubectl apply -f -` is followed by the rest of that command.
+fn before_closing_quote(value: &str) -> &str {
+    let (word, _) = value.split_once(' ').unwrap_or_default();
+    if word.ends_with(QUOTES) { word.trim_end_matches(QUOTES) } else { value }
 }
