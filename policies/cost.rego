@@ -39,7 +39,6 @@ free := {change.id |
 holdings := [{"change": change.id, "before": before, "after": after} |
 	some change in not_free
 	not is_unbuilt(change)
-	not is_ignored(change)
 	before := quantities(change, "before")
 	after := quantities(change, "after")
 	count(before) + count(after) > 0
@@ -63,11 +62,6 @@ is_unbuilt(change) if {
 	is_object(change.before)
 	change.before.metadata.annotations["countersign.invalid/cause"] in {"unbuilt", "root-missing"}
 }
-
-# An edit that Flux or Argo CD does not apply costs nothing.
-is_ignored(change) if sprintf("%s %s/%s", [change.resource.kind, change.resource.namespace, change.resource.name]) in ignored
-
-ignored := {warning.subject | some warning in input.effect.warnings; warning.cause == "ignored-edit"}
 
 money := {side: [total(side, 0), total(side, 1)] | some side in ["before", "after"]}
 

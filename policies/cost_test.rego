@@ -30,13 +30,6 @@ test_what_cannot_be_built_saves_nothing if {
 	cost.lines == [] with input as plan with data.settings.prices as prices
 }
 
-test_an_edit_that_is_not_applied_costs_nothing if {
-	change := object.union(fixtures.change, {"before": deployment(2, half), "after": deployment(4, half)})
-	warning := {"cause": "ignored-edit", "subject": "Deployment shop/web", "message": ""}
-	plan := fixtures.plan({"changes": [change], "warnings": [warning]})
-	cost.lines == [] with input as plan with data.settings.prices as prices
-}
-
 test_more_replicas_cost_more if {
 	plan := fixtures.of_change({"before": deployment(2, half), "after": deployment(4, half)})
 	costs(plan) == [[2500, 2500], [5000, 5000]]
