@@ -266,7 +266,7 @@ impl Report<'_> {
             (0, _) if !self.diff.assumptions.is_empty() => {
                 Some("Some inputs are assumed.".to_owned())
             }
-            (0, 0) => None,
+            (0, 0) => (!self.diff.stacks.is_empty()).then(|| "No change set was made.".to_owned()),
             (0, 1) => Some("1 root module was not run.".to_owned()),
             (0, modules) => Some(format!("{modules} root modules were not run.")),
             (1, _) => Some("1 file was not understood.".to_owned()),
@@ -315,6 +315,11 @@ impl Report<'_> {
                 "Root modules that may change, and were not run",
                 list(modules),
                 "To review one, run in its directory: `terraform plan -out tfplan && terraform show -json tfplan | countersign diff -`, or the same with `tofu`",
+            ),
+            (
+                "Stacks that may change, and got no change set",
+                list(&self.diff.stacks),
+                "`countersign plan` makes one, with the stack's own parameters.",
             ),
             ("Not understood", list(&self.diff.not_understood()), not_understood_advice),
             ("To review them, try", suggested_options.clone().unwrap_or_default(), ""),

@@ -59,3 +59,28 @@ fn the_output_of_pulumi_is_named() {
         Shop::bare().fed(&["diff", "-"], input.as_bytes()).exits(1).says(&["output of Pulumi"]);
     }
 }
+
+#[test]
+fn the_source_of_a_stack_is_reviewed_like_any_template() {
+    let shop = committed();
+    shop.write("shop/stacks/data.yaml", format!("{TOPIC}{TABLE}"));
+    shop.write("shop/stacks/data.json", "[]");
+    commit(&shop, "Add a stack");
+    shop.run(&["init"]).exits(0);
+    let target = "[environments.prod.targets.data]\nkind = \"cloudformation\"\naccount = \"123456789012\"
+region = \"eu-west-1\"\nstacks = [\"shop-data\"]\nsource = \"stacks/data.yaml\"\nparameters = \"stacks/data.json\"\n";
+    shop.write("shop/countersign.toml", shop.text("shop/countersign.toml") + target);
+    commit(&shop, "Add its target");
+
+    shop.write("shop/stacks/data.json", "[ ]");
+    let run = shop.run(&["diff"]).exits(0);
+    assert!(!run.stdout.contains("No object changes"), "{run:#?}");
+    assert_prints(&run, &["got no change set: shop-data"]);
+    shop.write("shop/stacks/data.yaml", TOPIC);
+    assert_prints(&shop.run(&["diff"]).exits(0), &["DATA-LOSS", "shop-data/Orders"]);
+    shop.write(
+        "shop/stacks/data.yaml",
+        format!("{TOPIC}{TABLE}  More: {{Type: 'AWS::SNS::Topic'}}\n"),
+    );
+    shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
+}

@@ -43,7 +43,8 @@ pub fn compare_manifests(
         && !(before.is_null() && after.is_null())
     {
         let mut diff = Diff::default();
-        templates::review_templates(&label("stack")?, before, after, rules, &mut diff, session)?;
+        let stack = templates::Stack { name: "stack", environment: None };
+        templates::review_templates(stack, before, after, rules, &mut diff, session)?;
         return Ok(diff);
     }
     let salt = random_hex::<16>()?;

@@ -68,6 +68,8 @@ pub struct Diff {
     pub drafts: Vec<Draft>,
     /// The root modules whose inputs change, by folder. They are not run.
     pub modules: BTreeSet<String>,
+    /// The stacks whose files change, by name. They get no change set.
+    pub stacks: BTreeSet<String>,
     /// How much is known about each changed path, from the repository root.
     pub paths: BTreeMap<String, ReadState>,
     /// The changed files that no draft has.

@@ -1,7 +1,7 @@
 //! Reviews the change of a CloudFormation template, without an AWS account.
 
 use countersign_change::proposal::template_stem;
-use countersign_change::request::{ReadState, WorkTree};
+use countersign_change::request::{ChangeSet, ReadState, WorkTree};
 use countersign_core::document::ids::Label;
 use countersign_manifest::cloudformation_tags::Dialect;
 use countersign_manifest::{Limits, read, text};
@@ -13,6 +13,14 @@ use serde_json::Value;
 use super::rules::label;
 use super::{Diff, Range, Rules, Unjudged};
 use crate::Session;
+
+/// What a template is deployed as.
+#[derive(Clone, Copy)]
+pub(super) struct Stack<'s> {
+    pub(super) name: &'s str,
+    /// `None` if no target has the template.
+    pub(super) environment: Option<&'s Label>,
+}
 
 /// The template in a file; `None` if the file is something else.
 pub(super) fn read_template(bytes: &[u8]) -> Option<Value> {
@@ -35,45 +43,82 @@ pub(super) fn review_changed_templates(
     rules: &Rules,
     diff: &mut Diff,
     session: &Session<'_>,
-) -> Result<(), WorkflowError> {
-    let limit = rules.config().limits.max_read_bytes();
+) {
     for path in diff.not_understood() {
         let Some(stem) = template_stem(&path) else { continue };
-        let read_side = |commit| match tree.repository().file(commit, &path, limit).ok()? {
-            Some(bytes) => read_template(&bytes),
-            None => Some(Value::Null),
-        };
-        let Some(before) = read_side(&range.before) else { continue };
-        let Some(after) = read_side(&range.after) else { continue };
-        // A link is a file on neither side.
-        if before.is_null() && after.is_null() {
-            continue;
-        }
-        let stack = names::label(stem).map_or_else(|| label("stack"), Ok)?;
-        match review_templates(&stack, before, after, rules, diff, session) {
-            Ok(()) => {
-                diff.unplanned.retain(|change| change.path != path);
-                diff.paths.insert(path, ReadState::Rendered);
-            }
-            Err(error) => {
-                let reasons = error.causes().join(": ");
-                diff.build_notes.insert(format!("{path}: {}: {reasons}", error.message()));
-            }
+        let stack = Stack { name: stem, environment: None };
+        if review_file(tree, range, &path, stack, rules, diff, session) {
+            diff.paths.insert(path, ReadState::Rendered);
         }
     }
-    Ok(())
+}
+
+/// Reviews the templates of the changed stacks. They stay partly read, since the parameters of a target
+/// may give other resources.
+pub(super) fn review_changed_stacks(
+    tree: &WorkTree,
+    range: &Range,
+    changes: &ChangeSet,
+    rules: &Rules,
+    diff: &mut Diff,
+    session: &Session<'_>,
+) {
+    let changed = changes.modules.iter().map(|module| &module.text);
+    for text in changed.filter(|text| rules.includes(&text.environment)) {
+        let target = rules.config().target(&text.environment, &text.target).ok();
+        let Some(source) = target.and_then(|target| target.stack_source()) else { continue };
+        diff.stacks.insert(source.name.to_owned());
+        let path = format!("{}{}", tree.prefix(), source.template);
+        let stack = Stack { name: source.name, environment: Some(&text.environment) };
+        if text.paths.contains(&path) {
+            review_file(tree, range, &path, stack, rules, diff, session);
+        }
+    }
+}
+
+/// Returns whether the file is a template, and could be compared.
+fn review_file(
+    tree: &WorkTree,
+    range: &Range,
+    path: &str,
+    stack: Stack<'_>,
+    rules: &Rules,
+    diff: &mut Diff,
+    session: &Session<'_>,
+) -> bool {
+    let limit = rules.config().limits.max_read_bytes();
+    let read_side = |commit| match tree.repository().file(commit, path, limit).ok()? {
+        Some(bytes) => read_template(&bytes),
+        None => Some(Value::Null),
+    };
+    let Some(before) = read_side(&range.before) else { return false };
+    let Some(after) = read_side(&range.after) else { return false };
+    // A link is a file on neither side.
+    if before.is_null() && after.is_null() {
+        return false;
+    }
+    if let Err(error) = review_templates(stack, before, after, rules, diff, session) {
+        let reasons = error.causes().join(": ");
+        diff.build_notes.insert(format!("{path}: {}: {reasons}", error.message()));
+        return false;
+    }
+    diff.unplanned.retain(|change| change.path != path);
+    true
 }
 
 /// Adds the review of the change from one template to another to `diff`. Null means that there is none.
 pub(super) fn review_templates(
-    stack: &Label,
+    stack: Stack<'_>,
     before: Value,
     after: Value,
     rules: &Rules,
     diff: &mut Diff,
     session: &Session<'_>,
 ) -> Result<(), WorkflowError> {
-    let mut planned = make_plan(stack, before, after, rules, diff)?;
+    let environment =
+        stack.environment.cloned().map_or_else(|| rules.environment_of_input(), Ok)?;
+    let name = names::label(stack.name).map_or_else(|| label("stack"), Ok)?;
+    let mut planned = make_plan(&environment, &name, before, after, rules, diff)?;
     if planned.plan.is_empty() {
         return Ok(());
     }
@@ -84,6 +129,7 @@ pub(super) fn review_templates(
 
 #[cfg(feature = "cloudformation")]
 fn make_plan(
+    environment: &Label,
     stack: &Label,
     before: Value,
     after: Value,
@@ -98,7 +144,7 @@ fn make_plan(
             .because(countersign_core::error_chain::to_line(error))
             .hint("plan it against its stack: `countersign plan -f TEMPLATE --stack NAME`")
     };
-    let names = rules.metadata(&rules.environment_of_input()?, stack)?;
+    let names = rules.metadata(environment, stack)?;
     let vault = super::given::vault_for_review(&names)?;
     let propose = |operation| rules.trusted.bundle.with_risk_rules(names.proposal(vec![operation]));
     let not_secret = rules.config().not_secret().into_iter().collect();
@@ -112,6 +158,7 @@ fn make_plan(
 
 #[cfg(not(feature = "cloudformation"))]
 fn make_plan(
+    _: &Label,
     _: &Label,
     _: Value,
     _: Value,

@@ -118,7 +118,10 @@ impl<'c> TreeComparer<'c> {
         if !self.rules.is_project() && !workflows.is_empty() {
             diff.workflows = changes.read_unsigned(workflows, self.tree, config)?;
         }
-        templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session)?;
+        templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session);
+        templates::review_changed_stacks(
+            self.tree, range, &changes, self.rules, &mut diff, session,
+        );
         let hidden = self.downloads_that_may_reach(range, &diff);
         diff.downloads_may_explain_files = !hidden.is_subset(&diff.missing_downloads);
         diff.missing_downloads.extend(hidden);
