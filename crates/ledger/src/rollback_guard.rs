@@ -2,7 +2,7 @@
 //! this machine has seen before. That state is stored next to the machine's keys. A new machine can
 //! only check the records against each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use countersign_core::document::ids::Digest;
@@ -148,6 +148,18 @@ impl RollbackGuard {
             true => Err(self.rewound(format!("receipts of {target} are gone"))),
             false => Ok(()),
         }
+    }
+
+    /// Refuses a list of targets that lacks one whose receipts were seen.
+    pub(super) fn check_targets(&self, found: &BTreeSet<TargetKey>) -> Result<(), LedgerError> {
+        let found = BTreeSet::from_iter(found.iter().map(ToString::to_string));
+        let lost = self.with_state(|seen| {
+            let mut receipts = seen?.receipts.iter();
+            receipts
+                .find(|(target, count)| **count > 0 && !found.contains(*target))
+                .map(|(target, _)| target.clone())
+        });
+        lost.map_or(Ok(()), |target| Err(self.rewound(format!("receipts of {target} are gone"))))
     }
 
     /// Records what was just read or written. The saved state only moves forward.

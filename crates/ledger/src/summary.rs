@@ -121,7 +121,7 @@ impl Ledger {
     /// All targets that have a receipt, or should have one according to a plan record, sorted.
     ///
     /// # Errors
-    /// [`LedgerError::Damaged`], [`LedgerError::Unusable`].
+    /// [`LedgerError::Damaged`], [`LedgerError::Rewound`], [`LedgerError::Unusable`].
     pub fn targets(&self) -> Result<Vec<TargetKey>, LedgerError> {
         let names = self.names(&record::all_receipts())?;
         let mut targets = BTreeSet::new();
@@ -138,6 +138,9 @@ impl Ledger {
         let told = |record: &PlanRecord| record.rounds.iter().any(|r| r.state.receipt().is_some());
         let records = self.plan_records()?.into_iter().map(|(_, record)| record);
         targets.extend(records.filter(told).map(|record| record.target));
+        if let Some(guard) = &self.backend.rollback_guard {
+            guard.check_targets(&targets)?;
+        }
         Ok(targets.into_iter().collect())
     }
 

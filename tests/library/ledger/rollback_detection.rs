@@ -110,6 +110,7 @@ fn a_record_that_was_moved_back_is_refused_and_nothing_is_spent_twice() {
     std::fs::remove_dir_all(&records).unwrap();
     copied(&older, &records);
     rewound(apply(&opened(&place, &machine).unwrap(), "a", 10), "gone");
+    rewound(opened(&place, &machine).unwrap().targets(), "receipts of prod/main are gone");
 }
 
 /// A machine that has seen nothing has what the records say of each other.
