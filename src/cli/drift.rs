@@ -90,8 +90,9 @@ impl Page {
             target.unreadable.iter().map(|why| sentence("Not compared: ", why)).collect();
         for item in items {
             lines.push(format!("{bullet}{}", self.item(item)));
-            lines
-                .extend(item.fields.iter().map(|field| format!("  {bullet}{}", self.field(field))));
+            lines.extend(
+                item.fields.iter().map(|field| format!("  {bullet}{}", self.field(item, field))),
+            );
         }
         lines.extend(target.notes.iter().map(|note| sentence("", note)));
         let mut used = 0_usize;
@@ -115,6 +116,10 @@ impl Page {
     }
 
     fn item(&self, item: &ItemReport) -> String {
+        let name = self.quote(Untrusted::value(&item.name));
+        if item.is_compared_with_code {
+            return format!("{name} differs from its code");
+        }
         let what = match item.change {
             DriftKind::Missing => "is missing",
             DriftKind::Replaced => "was deleted and created again",
@@ -123,20 +128,19 @@ impl Page {
         };
         let since =
             item.plan.as_ref().map(|plan| format!(" since plan {plan}")).unwrap_or_default();
-        format!(
-            "{} {what}{since}{}",
-            self.quote(Untrusted::value(&item.name)),
-            self.origin(item.by.as_ref(), item.at.as_ref())
-        )
+        format!("{name} {what}{since}{}", self.origin(item.by.as_ref(), item.at.as_ref()))
     }
 
-    fn field(&self, field: &FieldReport) -> String {
+    fn field(&self, item: &ItemReport, field: &FieldReport) -> String {
         let [applied, live] = [&field.applied, &field.live].map(|value| {
             value.as_ref().map_or_else(|| "not set".to_owned(), |value| self.value(value))
         });
+        let path = self.quote(Untrusted::name(&field.path));
+        if item.is_compared_with_code {
+            return format!("{path}: is {live}, and by the code {applied}");
+        }
         format!(
-            "{}: was {applied}, is {live}{}",
-            self.quote(Untrusted::name(&field.path)),
+            "{path}: was {applied}, is {live}{}",
             self.origin(field.by.as_ref(), field.at.as_ref())
         )
     }

@@ -32,6 +32,7 @@ fn resources_and_code_that_changed_since_the_apply_are_drift() {
     let state = shop.text("shop/terraform.tfstate");
     assert_eq!(differences(&drift(shop, 2)), ["shelf_file.one .content", "shelf_file.two missing"]);
     assert_eq!(shop.text("shop/terraform.tfstate"), state);
+    world.run(&["drift"]).exits(2).prints(r#".content: is "by hand", and by the code "first""#);
     restore(shop);
     let texts = ["one", "two", "theirs"].map(|name| world.shelf(name).unwrap());
     assert_eq!(texts, ["first", "first", "by hand"]);

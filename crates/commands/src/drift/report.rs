@@ -2,7 +2,7 @@
 
 use countersign_core::document::ids::Label;
 use countersign_core::instant::Instant;
-use countersign_ledger::applied::{Drift, DriftKind, DriftedField, Record};
+use countersign_ledger::applied::{Drift, DriftKind, DriftedField, MODULE_KEY, Record};
 use countersign_manifest::document::json::strings_mut;
 use countersign_manifest::mask;
 use countersign_project::custody::masked::Masker;
@@ -69,6 +69,10 @@ pub struct ItemReport {
     pub at: Option<String>,
     /// The fields that differ.
     pub fields: Vec<FieldReport>,
+    /// Whether its fields are compared with what its code gives now. That can differ from what was applied,
+    /// if the code reads another module or a data source.
+    #[serde(skip)]
+    pub is_compared_with_code: bool,
 }
 
 /// A field that differs.
@@ -130,6 +134,7 @@ impl TargetReport {
                 applied_at,
                 by: None,
                 at: None,
+                is_compared_with_code: item.key == MODULE_KEY && !item.fields.is_empty(),
                 fields,
             });
         }

@@ -119,7 +119,12 @@ fn assess_change(change: &ChangeView<'_>, around: &ModuleRuleContext<'_>) -> Ass
         OUTPUT => {}
         CHECK => out.add(Class::None, Certainty::Certain, "module.check", "did not pass"),
         EXTERNAL => {
-            let says = "runs a program of its own, also while planning";
+            // A hook of Terragrunt may be for any command.
+            let says = if change.id.name.starts_with("terragrunt.") {
+                "runs a program of its own, perhaps while planning too"
+            } else {
+                "runs a program of its own, also while planning"
+            };
             out.flag(Flag::RunsCommands, "module.external", says);
         }
         _ => {
