@@ -322,7 +322,7 @@ fn locate_secrets(
             return Err(SecretError::Replaced { line: line_of(text, replaced.start) });
         }
         if let Some(at) = secret_locations::patch_with_values(&document.value) {
-            let (node, _) = descend(&document.node, &at).unwrap_or((&document.node, 0));
+            let node = document.node.descendant(&at).unwrap_or(&document.node);
             return Err(SecretError::Patch { line: line_of(text, node.span.start) });
         }
         collect(text, &document.value, &document.node, &mut found)?;
@@ -365,7 +365,7 @@ fn locate_secret(
 ) -> Result<SecretSpan, SecretError> {
     // A missing node means that an ancestor is an alias or comes from a merge.
     let alias = |at: &Node| SecretError::Alias { line: line_of(text, at.span.start) };
-    let (inner, name_end) = descend(node, &held.at).ok_or_else(|| alias(node))?;
+    let (inner, name_end) = node.descendant_and_key_end(&held.at).ok_or_else(|| alias(node))?;
     let raw = text.get(inner.span.clone()).unwrap_or_default().trim_end();
     let end = inner.span.start + raw.len();
     let quote = match raw.chars().next() {
@@ -398,12 +398,6 @@ fn locate_secret(
     };
     let quote = if span.start == inner.span.start { quote } else { "" };
     Ok(SecretSpan { span, quote, value })
-}
-
-/// The node at a pointer and the end offset of its key.
-fn descend<'n>(node: &'n Node, at: &Pointer) -> Option<(&'n Node, usize)> {
-    let start = Some((node, node.span.start));
-    at.segments().fold(start, |inner, segment| inner?.0.child(&segment))
 }
 
 fn line_of(text: &str, at: usize) -> usize {

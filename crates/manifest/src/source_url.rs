@@ -30,3 +30,11 @@ pub fn is_same_repository(a: &str, b: &str) -> bool {
     };
     a == b || name(a).is_some_and(|a| Some(a) == name(b))
 }
+
+/// The same, where a doubt must count as another repository: one protocol may have a server on each port.
+pub fn is_surely_same_repository(a: &str, b: &str) -> bool {
+    let has_other_port = parse(a)
+        .zip(parse(b))
+        .is_some_and(|(a, b)| a.scheme() == b.scheme() && a.port() != b.port());
+    is_same_repository(a, b) && !has_other_port
+}

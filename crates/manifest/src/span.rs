@@ -62,7 +62,13 @@ impl Node {
 
     /// The value at a pointer, unless it is missing or is reached through an alias.
     pub fn descendant(&self, pointer: &Pointer) -> Option<&Self> {
-        pointer.segments().try_fold(self, |node, segment| Some(node.child(&segment)?.0))
+        Some(self.descendant_and_key_end(pointer)?.0)
+    }
+
+    /// The same, with the end offset of its key.
+    pub(crate) fn descendant_and_key_end(&self, pointer: &Pointer) -> Option<(&Self, usize)> {
+        let root = (self, self.span.start);
+        pointer.segments().try_fold(root, |(node, _), segment| node.child(&segment))
     }
 
     /// Looks up a map member. Returns its value and the end offset of its key.

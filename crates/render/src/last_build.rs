@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::subject_of;
+use countersign_manifest::document::json::members;
 use countersign_manifest::kustomization::first_document;
 use countersign_manifest::object;
 use countersign_plan::built::marks::Cause;
@@ -18,7 +19,7 @@ use serde_json::Value;
 use crate::diff::BuildDiff;
 use crate::{Builds, Manifests, RenderError};
 
-/// How many of the latest commits may have broken the build, and how many of those that edit the repaired files.
+/// How many of the latest commits may have broken the build, and how many of the earlier ones that edit its files.
 const MAX_EARLIER_COMMITS: usize = 10;
 
 impl Builds {
@@ -45,7 +46,9 @@ impl Builds {
             let change = self.compare(config, environment, target, earlier, later)?;
             Ok::<_, RenderError>(change.filter(|change| change.breaks_any_of(&repaired)))
         };
-        for BranchStep { id, parent, .. } in self.suspects(before, after)? {
+        let mut files = diff.files_of_broken_builds(&repaired);
+        files.extend_from_slice(&self.changed_paths(before, after)?);
+        for BranchStep { id, parent, .. } in self.suspects(before, &files) {
             if let Some(earlier) = parent
                 && breaking(&earlier, &id)?.is_some()
                 && let Some(since) = breaking(&earlier, before)?
@@ -59,31 +62,27 @@ impl Builds {
     }
 
     /// The commits that may have broken a build, newest first.
-    fn suspects(
-        &self,
-        before: &ObjectId,
-        after: &ObjectId,
-    ) -> Result<Vec<BranchStep>, RenderError> {
-        let repaired_files = self.changed_paths(before, after)?;
+    fn suspects(&self, before: &ObjectId, files: &[String]) -> Vec<BranchStep> {
         let repository = self.repository();
         // A tree has no history.
         let mut steps = repository.branch_steps(before, MAX_EARLIER_COMMITS).unwrap_or_default();
-        let Some(oldest) = steps.last().and_then(|step| step.parent.clone()) else {
-            return Ok(steps);
-        };
-        let edits = repository.commits_changing(&oldest, &repaired_files).unwrap_or_default();
+        let Some(oldest) = steps.last().and_then(|step| step.parent.clone()) else { return steps };
+        let edits = repository.commits_changing(&oldest, files).unwrap_or_default();
         for commit in edits.iter().rev().take(MAX_EARLIER_COMMITS) {
             steps.extend(repository.branch_steps(commit, 1).unwrap_or_default());
         }
-        Ok(steps)
+        steps
     }
+}
+
+fn gap_records<'f>(files: impl Iterator<Item = &'f String>) -> impl Iterator<Item = Value> {
+    files.filter(|file| file.contains("kind: UnknownEffect")).map(|file| parse(file))
 }
 
 /// The applications whose files these records find at fault, as `Kind namespace/name`.
 fn faulty_applications<'f>(files: impl Iterator<Item = &'f String>) -> BTreeSet<String> {
     let mut applications = BTreeSet::new();
-    for file in files.filter(|file| file.contains("kind: UnknownEffect")) {
-        let record = parse(file);
+    for record in gap_records(files) {
         let gap = BuildGap::of_side(&record);
         if gap.is_mistake() {
             applications.insert(gap.application.to_owned());
@@ -96,6 +95,22 @@ impl BuildDiff {
     fn repaired_applications(&self) -> BTreeSet<String> {
         &faulty_applications(self.before.files.values())
             - &faulty_applications(self.after.files.values())
+    }
+
+    /// All that may have broken or mended these applications, or a target that is built as a whole.
+    fn files_of_broken_builds(&self, applications: &BTreeSet<String>) -> Vec<String> {
+        let mut files = Vec::new();
+        if self.failure.is_some() {
+            files.extend(self.reads.paths().cloned());
+        }
+        for record in gap_records(self.before.files.values()) {
+            if applications.contains(BuildGap::of_side(&record).application) {
+                files.extend(members(&record, "/sources").map(|(path, _)| path.to_owned()));
+            }
+        }
+        // Git takes no empty path for the root.
+        files.iter_mut().filter(|path| path.is_empty()).for_each(|root| root.push('.'));
+        files
     }
 
     /// Whether one of these applications, or a target that is built as a whole, is at fault only

@@ -45,14 +45,17 @@ pub(super) fn about_unused_base(
 /// Says how an overlay is taken that is included by this target, or that is this target and included by another.
 pub(super) fn about_included_overlays(
     target: &DirectoryTarget,
-    included_overlays: &BTreeMap<String, String>,
+    included_overlays: &BTreeMap<String, Vec<String>>,
     is_target: impl Fn(&str) -> bool,
 ) -> Vec<String> {
     let directory = target.path.as_str();
-    let assumption = |(inner, outer): (&String, &String)| {
+    let assumption = |(inner, includers): (&String, &Vec<String>)| {
+        let is_beside = split(inner).0 == split(directory).0;
         if inner == directory {
+            let outer = includers.first()?;
             Some(format!("{inner}/ is deployed by itself, and not only as a part of {outer}/"))
-        } else if outer == directory && split(inner).0 == split(outer).0 && !is_target(inner) {
+        } else if is_beside && includers.iter().any(|outer| outer == directory) && !is_target(inner)
+        {
             Some(format!("{inner}/ is only deployed as a part of the overlays that include it"))
         } else {
             None

@@ -29,6 +29,11 @@ apiVersion: watch.example/v1\nkind: Probe\nmetadata: {name: web}\n{{ end }}\n";
         ("watcher/crds/probe.yaml", "true", true),
         ("watcher/crds/probe.yaml", "sed -i s/true/false/ web/values.yaml", false),
         ("watcher/templates/probe.yaml", "true", false),
+        (
+            "watcher/crds/probe.yaml",
+            "cp watcher/crds/* app; git add app/probe.yaml; git commit -qm twice; rm app/probe.yaml",
+            false,
+        ),
     ] {
         let team = without_project(&[
             ("cluster/app.yaml", FLUX),
@@ -52,7 +57,7 @@ fn an_unset_variable_restarts_nothing_when_a_source_of_others_goes() {
         "path: ",
         "postBuild: {substitute: {A: a}, substituteFrom: [{kind: ConfigMap, name: more, optional: true}]}, path: ",
     );
-    let source = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: more, namespace: flux-system}\ndata: {B: one}\n";
+    let source = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: more, namespace: flux-system}\ndata: {B: b}\n";
     for (variable, restarts) in [("UNSET", false), ("B", true)] {
         let web = WEB.replace("example.org/web:1", &format!("'web:1${{{variable}}}-slim'"));
         let team = without_project(&[

@@ -451,3 +451,23 @@ fn an_unrendered_tag_is_named_by_its_repository() {
     let text = review(&team, "rm hosts/settings.yaml");
     assert!(text.starts_with("Deletes hosts/settings.yaml."), "{text}");
 }
+
+#[test]
+fn a_file_named_product_is_not_of_production() {
+    let named = |name: &str, path: &str| {
+        application(&format!("path: {path}")).replace("name: app", &format!("name: {name}"))
+    };
+    for (file, is_production) in [("product.yaml", false), ("root-prod.yaml", true)] {
+        let team = without_project(&[
+            (file, &named("root", "one")),
+            ("dev.yaml", &named("root", "two")),
+            ("one/web.yaml", &named("web", "web")),
+            ("two/map.yaml", &named("map", "map")),
+            ("web/web.yaml", WEB),
+            ("map/a.yaml", &config_map("a")),
+        ]);
+        let text = review(&team, "echo '  replicas: 0' >> web/web.yaml");
+        assert!(text.starts_with("OUTAGE"), "{text}");
+        assert_eq!(text.starts_with("OUTAGE in prod:"), is_production, "{text}");
+    }
+}

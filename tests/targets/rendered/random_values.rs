@@ -51,11 +51,12 @@ fn a_choice_between_two_values_is_no_change() {
         String::from_iter(members)
     );
     let team = with_template(&template);
-    for edit in
-        ["sed -i s/one/two/ web/templates/a.yaml", "git rm -rq root; git commit -qm bare root"]
-    {
+    for edit in [
+        "sed -i s/one/two/ web/templates/a.yaml",
+        "git rm -rq root; git commit -qm without-argo-cd",
+    ] {
         let text = review(&team, edit);
         // Each field is missed once in 65,536 builds.
-        assert!(text.contains("two") && text.matches("100").count() <= 2, "{text}");
+        assert!(text.contains("two") && text.matches(" -> ").count() <= 2, "{text}");
     }
 }

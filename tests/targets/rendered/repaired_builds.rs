@@ -90,3 +90,24 @@ fn a_build_that_broke_long_ago_is_recalled_too() {
     );
     assert!(text.contains("Repairs the build") && !text.contains("DENIED"), "{text}");
 }
+
+#[test]
+fn an_earlier_break_that_was_mended_is_not_taken_for_this_one() {
+    let files = [
+        ("app/kustomization.yaml", "resources: [role.yaml]\n"),
+        ("app/role.yaml", SECRET_READER),
+        ("cluster/app.yaml", FLUX),
+    ];
+    for files in [&files[..2], &files[..]] {
+        let team = without_project(files);
+        team.write("a.txt", &config_map("a"));
+        let text = review(
+            &team,
+            "echo 'resources: [a.yaml]' > app/kustomization.yaml; git commit -qam break
+            mv a.txt app/a.yaml; git add app; git commit -qm mend; git rm -q app/a.yaml; git commit -qm again
+            for day in $(seq 12); do git commit -qm $day --allow-empty; done
+            echo 'resources: [role.yaml]' > app/kustomization.yaml",
+        );
+        assert!(text.contains("DENIED by policy escalation"), "{text}");
+    }
+}

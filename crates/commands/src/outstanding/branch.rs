@@ -75,7 +75,7 @@ impl ProtectedBranch {
         rule_history::ensure_approved_since(tree, tip, None, session).err()?;
         let refusal = rule_history::ensure_approved(tree, tip, None, session).err()?;
         // Only a workflow knows from which commit an administrator has reset the rules.
-        let resets = tree.repository().files_with_text(tip, ":/*.yml", "--rules-since").ok()?;
+        let resets = tree.repository().files_with_text(tip, ":/*.y*ml", "--rules-since").ok()?;
         (refusal.code() == Code::ApprovalRequired && resets.is_empty()).then_some(refusal)
     }
 

@@ -106,6 +106,7 @@ mod tests {
              {{ .key }}: HIDE\n",
             "cat <<EOF\nkind: Secret\nmetadata:\n$LABELS\ndata:\n${MORE}\n  a: HIDE\nEOF\n",
             "set -e\necho \"\nkind: Secret\ndata:\n  a: HIDE\" | kubectl apply -f -\n",
+            "set -e\necho '\nkind: Secret\ndata:\n  a: HIDE'|kubectl apply -f -\n",
             "cat <<EOF\nitems:\n- data:\n    a: stays-visible\n- kind: Secret\n  data:\n    a: HIDE\n\
              - data:\n    a: visible-too\nEOF\n",
         ] {

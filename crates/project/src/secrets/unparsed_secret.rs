@@ -75,6 +75,7 @@ fn values_of<'t>(secret: &[Line<'t>], column: usize) -> impl Iterator<Item = &'t
 
 /// The last value of `echo "…" | kubectl apply -f -` is followed by the rest of that command.
 fn before_closing_quote(value: &str) -> &str {
-    let (word, _) = value.split_once(' ').unwrap_or_default();
-    if word.ends_with(QUOTES) { word.trim_end_matches(QUOTES) } else { value }
+    let parts =
+        value.split_once(QUOTES).filter(|(_, rest)| rest.trim_start().starts_with(['|', '>']));
+    parts.map_or(value, |(own, _)| own)
 }

@@ -198,19 +198,20 @@ pub fn directories_of_bases(files: &RepositoryFiles) -> BTreeMap<String, String>
     found
 }
 
-/// The overlays that others include, each with one of those. Nothing in Git tells whether such an overlay
+/// The overlays that others include, each with those others. Nothing in Git tells whether such an overlay
 /// is also deployed by itself.
-pub fn included_overlays(files: &RepositoryFiles) -> BTreeMap<String, String> {
+pub fn included_overlays(files: &RepositoryFiles) -> BTreeMap<String, Vec<String>> {
     let all = Kustomizations::read(files);
     let may_be_deployed = |folder: &&String| {
         let (above, name) = split(folder);
         let is_variant = is_variant_folder(split(above).1) && !SHARED_OVERLAYS.contains(&name);
         (is_variant || is_environment_name(name)) && all.is_overlay(folder)
     };
-    let mut found = BTreeMap::new();
+    let mut found = BTreeMap::<String, Vec<String>>::new();
     for (outer, kustomization) in &all.by_folder {
-        let inner = kustomization.entries.iter().filter(may_be_deployed);
-        found.extend(inner.map(|inner| (inner.clone(), outer.clone())));
+        for inner in kustomization.entries.iter().filter(may_be_deployed) {
+            found.entry(inner.clone()).or_default().push(outer.clone());
+        }
     }
     found
 }
@@ -280,18 +281,20 @@ impl<'f> Kustomizations<'f> {
     /// Whether it is an overlay such as `staging`, which is deployed although `prod` includes it.
     fn is_environment(&self, folder: &str) -> bool {
         let (above, name) = split(folder);
-        let is_cluster = |folder: &str| ancestors(folder).any(|dir| split(dir).1 == "clusters");
-        let is_stage_of_clusters = || {
-            !is_cluster(folder)
-                && self
-                    .by_folder
-                    .keys()
-                    .any(|outer| is_cluster(outer) && self.includes(outer, folder))
-        };
         is_environment_name(name)
             && !ancestors_and_root(above).any(|outer| self.includes(outer, folder))
             && self.is_overlay(folder)
-            && !is_stage_of_clusters()
+            && !self.is_stage_of_clusters(folder)
+    }
+
+    /// Whether it lies outside `clusters/`, and a cluster includes it that is of no other environment.
+    fn is_stage_of_clusters(&self, folder: &str) -> bool {
+        let is_cluster = |path: &str| path.split('/').any(|name| name == "clusters");
+        let is_of_stage = |cluster: &str| {
+            environment_in(cluster).is_none_or(|own| Some(own) == environment_in(folder))
+        };
+        let mut includers = self.by_folder.keys().filter(|outer| self.includes(outer, folder));
+        !is_cluster(folder) && includers.any(|outer| is_cluster(outer) && is_of_stage(outer))
     }
 
     /// Whether it builds on a kustomization outside its own folder.

@@ -3,7 +3,7 @@
 //! Controllers work independently and in no order. An owner that loses an object may prune it before
 //! another takes it over, and may build a new commit while it still has its old settings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use countersign_plan::built::marks::Cause;
 use serde_json::Value;
@@ -27,8 +27,8 @@ pub(super) struct Transition<'d> {
     by_id: BTreeMap<String, Vec<&'d Node>>,
     /// What each removed application may prune before it is deleted, by its address.
     last_syncs: BTreeMap<*const Node, Dropped>,
-    /// By cluster, the APIs that outlive their applications.
-    kept_apis: BTreeMap<String, BTreeSet<String>>,
+    /// By cluster and API, whether a definition that leaves Git stays in the cluster.
+    kept_apis: BTreeMap<[String; 2], bool>,
     /// Whether the change removes the folder that the controller's root points at.
     pub(super) is_root_missing: bool,
     /// As in the set-up of the engine. Without it, builds must equal those of earlier releases.
@@ -275,29 +275,36 @@ impl<'d> Transition<'d> {
     /// cluster keeps them.
     fn only_loses_kept_apis(&self, old: &Node, new: &Node) -> bool {
         let mut lost = old.inputs.apis.difference(&new.inputs.apis).peekable();
-        let kept_apis = self.kept_apis.get(&old.application.destination);
+        let is_kept = |api: &String| {
+            self.kept_apis.get(&[old.application.destination.clone(), api.clone()]) == Some(&true)
+        };
         lost.peek().is_some()
-            && lost.all(|api| kept_apis.is_some_and(|kept| kept.contains(api)))
+            && lost.all(is_kept)
             && new.inputs.apis.is_subset(&old.inputs.apis)
             && new.inputs.downloads == old.inputs.downloads
             && new.application.spec() == old.application.spec()
             && self.has_same_inputs(old)
     }
 
-    /// The APIs whose definitions stay in each cluster, although their applications are removed.
-    fn find_kept_apis(&self, engine: &Engine) -> Built<BTreeMap<String, BTreeSet<String>>> {
-        let mut kept_apis = BTreeMap::<String, BTreeSet<String>>::new();
-        for owner in self.before.nodes.iter().filter(|old| self.successors(old).is_empty()) {
-            let Some(output) = owner.output.as_ref().filter(|output| !output.apis.is_empty())
-            else {
-                continue;
+    /// By cluster and API, whether all applications that lose its definition leave that behind.
+    fn find_kept_apis(&self, engine: &Engine) -> Built<BTreeMap<[String; 2], bool>> {
+        let mut kept_apis = BTreeMap::new();
+        for owner in &self.before.nodes {
+            let Some(output) = &owner.output else { continue };
+            let stays_in_git = |api: &String| {
+                let mut outputs = self.successors(owner).iter().flat_map(|new| &new.output);
+                outputs.any(|new| new.apis.contains_key(api))
             };
+            if output.apis.keys().all(stays_in_git) {
+                continue;
+            }
             for object in engine.objects(output)? {
-                if is_kept_definition(object.is_chart_crd, owner)
-                    || matches!(self.fate(&object.value, owner), Fate::LeftBehind(_))
-                {
-                    let cluster = owner.application.destination.clone();
-                    kept_apis.entry(cluster).or_default().extend(apis_of(&object.value));
+                for api in apis_of(&object.value) {
+                    let is_kept = is_kept_definition(object.is_chart_crd, owner)
+                        || matches!(self.fate(&object.value, owner), Fate::LeftBehind(_));
+                    *kept_apis
+                        .entry([owner.application.destination.clone(), api])
+                        .or_insert(true) &= is_kept;
                 }
             }
         }

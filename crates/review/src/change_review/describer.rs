@@ -28,6 +28,8 @@ pub(super) struct Describer<'d> {
     masker: Option<&'d PageMasker>,
     noise: NoiseFilter,
     ignored_edits: IgnoredEdits<'d>,
+    /// The placeholders of the variables that the change takes out of Git.
+    removed_variables: Vec<String>,
 }
 
 impl<'d> Describer<'d> {
@@ -38,7 +40,8 @@ impl<'d> Describer<'d> {
     ) -> Self {
         let effect = &page.plan.effect;
         let (noise, ignored_edits) = (NoiseFilter::new(effect), IgnoredEdits::new(effect));
-        Self { page, context, masker, noise, ignored_edits }
+        let removed_variables = variables::removed_placeholders(page.plan);
+        Self { page, context, masker, noise, ignored_edits, removed_variables }
     }
 
     pub(super) fn describe(&self, item: &ChangeItem) -> Option<ObjectChange> {
@@ -155,7 +158,7 @@ impl<'d> Describer<'d> {
         if item.verb == Verb::Update
             && item.class < Class::Outage
             && description.risk.flags.is_empty()
-            && variables::only_become_unknown(&description, self.page.plan)
+            && variables::only_become_unknown(&description, &self.removed_variables)
         {
             description.restart = Restart::None;
             description.effects =

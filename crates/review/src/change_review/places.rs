@@ -186,7 +186,8 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
     let is_known = !environments_are_guessed
         || target == environment
         || folder.split('/').any(|name| name == environment)
-        || (is_manifest_name(folder) && folder.contains(environment));
+        || (is_manifest_name(folder)
+            && folder.split(['/', '-', '_', '.']).any(|word| word == environment));
     let is_alone =
         proposals().filter(|other| other.environment == proposal.environment).count() == 1;
     // Given files apply nowhere. Their environment is only what policies see.

@@ -2,6 +2,8 @@
 
 use std::cmp::Reverse;
 
+use countersign_core::document::source_edit::SourceLine;
+use countersign_manifest::document::json::members;
 use countersign_manifest::document::plan::PlanDocument;
 use countersign_plan::built::{UNKNOWN_VALUE, placeholder};
 
@@ -29,17 +31,32 @@ pub(super) fn replace_all_values(description: &Description, plan: &PlanDocument)
         && description.fields().all(|field| may_be_equal(field) == Some(true))
 }
 
+/// The placeholders of the variables that a change takes out of Git; empty if it adds a line, which could set one.
+pub(super) fn removed_placeholders(plan: &PlanDocument) -> Vec<String> {
+    let only_removes = plan.proposal.sources.iter().all(|edit| {
+        edit.hunks()
+            .is_some_and(|hunks| hunks.iter().flat_map(|hunk| hunk.lines).all(SourceLine::is_old))
+    });
+    if !plan.effect.target.is_flux() || !only_removes {
+        return Vec::new();
+    }
+    let deleted = plan.effect.changes.iter().filter(|change| change.after.is_null());
+    let entries = deleted
+        .flat_map(|change| ["/data", "/stringData"].map(|field| members(&change.before, field)));
+    entries.flatten().map(|(name, _)| placeholder(name)).collect()
+}
+
 /// Whether each changed field only gets a placeholder where an unset variable gave nothing. That happens
-/// if a source of variables leaves Git, since the cluster could still have it.
-pub(super) fn only_become_unknown(description: &Description, plan: &PlanDocument) -> bool {
-    let has_placeholder = |field: &FieldView| {
-        let sides = field.before.as_ref().zip(field.after.as_ref());
-        sides.is_some_and(|(old, new)| only_gains_placeholders(old, new))
+/// if a source of other variables is `removed`, since the cluster could still have one of that name.
+pub(super) fn only_become_unknown(description: &Description, removed: &[String]) -> bool {
+    let was_unset = |field: &FieldView| {
+        field.before.as_ref().zip(field.after.as_ref()).is_some_and(|(old, new)| {
+            only_gains_placeholders(old, new) && !removed.iter().any(|name| new.contains(name))
+        })
     };
-    plan.effect.target.is_flux()
+    !removed.is_empty()
         && description.fields().next().is_some()
-        && description.fields().all(has_placeholder)
-        && added_placeholders(plan).is_empty()
+        && description.fields().all(was_unset)
 }
 
 fn only_gains_placeholders(old: &str, new: &str) -> bool {

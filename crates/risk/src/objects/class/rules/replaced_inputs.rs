@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::json::scalars;
-use countersign_manifest::source_url::is_same_repository;
+use countersign_manifest::source_url::is_surely_same_repository;
 use serde_json::Value;
 
 use super::unaffected_neighbors::{self, keeps_scope};
@@ -398,8 +398,10 @@ fn only_widens_selector(before: &Value, after: &Value) -> bool {
 fn only_respells_url(before: &Value, after: &Value) -> bool {
     let [old, new] = [before, after]
         .map(|side| text(side, "/spec/url").trim_end_matches('/').trim_end_matches(".git"));
-    // For charts, another protocol means another kind of server.
-    let is_same_in_git = text(after, "/kind") == "GitRepository" && is_same_repository(old, new);
+    // For charts, another protocol means another kind of server. Flux refuses `user@host:path`.
+    let is_same_in_git = text(after, "/kind") == "GitRepository"
+        && new.contains("://")
+        && is_surely_same_repository(old, new);
     !old.is_empty()
         && (old.eq_ignore_ascii_case(new) || is_same_in_git)
         && before.pointer("/spec/ref") == after.pointer("/spec/ref")
@@ -409,7 +411,7 @@ fn only_respells_url(before: &Value, after: &Value) -> bool {
 fn keeps_repositories(before: &Value, after: &Value) -> bool {
     sources(before).count() == sources(after).count()
         && sources(before).zip(sources(after)).all(|(old, new)| {
-            is_same_repository(text(old, "/repoURL"), text(new, "/repoURL"))
+            is_surely_same_repository(text(old, "/repoURL"), text(new, "/repoURL"))
                 && old.get("targetRevision") == new.get("targetRevision")
         })
 }
