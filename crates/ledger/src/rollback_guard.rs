@@ -124,7 +124,7 @@ impl RollbackGuard {
         });
         match kept {
             true => Ok(()),
-            false => Err(self.rewound(format!("version {} of trust.json is gone", seen.version))),
+            false => Err(self.lost(&format!("version {} of trust.json is gone", seen.version))),
         }
     }
 
@@ -136,7 +136,7 @@ impl RollbackGuard {
         let seen = self.with_state(|seen| seen.and_then(|seen| seen.rounds.get(plan).copied()));
         let found = found.map_or(0, progress);
         match seen.unwrap_or_default() > found {
-            true => Err(self.rewound(format!("an apply of plan {plan} is gone"))),
+            true => Err(self.lost(&format!("an apply of plan {plan} is gone"))),
             false => Ok(()),
         }
     }
@@ -145,7 +145,7 @@ impl RollbackGuard {
         let key = target.to_string();
         let seen = self.with_state(|seen| seen.and_then(|seen| seen.receipts.get(&key).copied()));
         match seen.unwrap_or_default() > found {
-            true => Err(self.rewound(format!("receipts of {target} are gone"))),
+            true => Err(self.lost(&format!("receipts of {target} are gone"))),
             false => Ok(()),
         }
     }
@@ -159,7 +159,7 @@ impl RollbackGuard {
                 .find(|(target, count)| **count > 0 && !found.contains(*target))
                 .map(|(target, _)| target.clone())
         });
-        lost.map_or(Ok(()), |target| Err(self.rewound(format!("receipts of {target} are gone"))))
+        lost.map_or(Ok(()), |target| Err(self.lost(&format!("receipts of {target} are gone"))))
     }
 
     /// Records what was just read or written. The saved state only moves forward.
@@ -218,6 +218,12 @@ impl RollbackGuard {
     fn unusable(&self, error: FileError) -> LedgerError {
         let place = self.folder.path().join(&self.file).display().to_string();
         LedgerError::Unusable { place, source: Box::new(error) }
+    }
+
+    /// Names the ledger, because `ledger forget` asks for its id.
+    fn lost(&self, what: &str) -> LedgerError {
+        let ledger = self.ledger().map(|id| format!(" (ledger {id})")).unwrap_or_default();
+        self.rewound(format!("{what}{ledger}"))
     }
 
     fn rewound(&self, what: String) -> LedgerError {

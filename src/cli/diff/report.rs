@@ -319,7 +319,7 @@ impl Report<'_> {
             (
                 "Stacks that may change, and got no change set",
                 list(&self.diff.stacks),
-                "`countersign plan` makes one, with the stack's own parameters.",
+                "For a stack that has its files, `countersign plan` asks CloudFormation.",
             ),
             ("Not understood", list(&self.diff.not_understood()), not_understood_advice),
             ("To review them, try", suggested_options.clone().unwrap_or_default(), ""),

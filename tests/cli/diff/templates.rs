@@ -60,27 +60,44 @@ fn the_output_of_pulumi_is_named() {
     }
 }
 
-#[test]
-fn the_source_of_a_stack_is_reviewed_like_any_template() {
+/// A project whose stack `shop-data` has a table, and these further settings.
+fn with_stack(settings: &str) -> Shop {
     let shop = committed();
     shop.write("shop/stacks/data.yaml", format!("{TOPIC}{TABLE}"));
     shop.write("shop/stacks/data.json", "[]");
     commit(&shop, "Add a stack");
     shop.run(&["init"]).exits(0);
-    let target = "[environments.prod.targets.data]\nkind = \"cloudformation\"\naccount = \"123456789012\"
-region = \"eu-west-1\"\nstacks = [\"shop-data\"]\nsource = \"stacks/data.yaml\"\nparameters = \"stacks/data.json\"\n";
-    shop.write("shop/countersign.toml", shop.text("shop/countersign.toml") + target);
+    let target =
+        "[environments.prod.targets.data]\nkind = \"cloudformation\"\naccount = \"123456789012\"
+region = \"eu-west-1\"\nstacks = [\"shop-data\"]\nsource = \"stacks/data.yaml\"\n";
+    shop.write("shop/countersign.toml", shop.text("shop/countersign.toml") + target + settings);
     commit(&shop, "Add its target");
+    shop
+}
 
-    shop.write("shop/stacks/data.json", "[ ]");
-    let run = shop.run(&["diff"]).exits(0);
-    assert!(!run.stdout.contains("No object changes"), "{run:#?}");
-    assert_prints(&run, &["got no change set: shop-data"]);
-    shop.write("shop/stacks/data.yaml", TOPIC);
-    assert_prints(&shop.run(&["diff"]).exits(0), &["DATA-LOSS", "shop-data/Orders"]);
-    shop.write(
-        "shop/stacks/data.yaml",
-        format!("{TOPIC}{TABLE}  More: {{Type: 'AWS::SNS::Topic'}}\n"),
-    );
-    shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
+#[test]
+fn the_source_of_a_stack_is_compared_unless_a_file_gives_it_parameters() {
+    for (settings, is_compared) in [("", true), ("parameters = \"stacks/data.json\"\n", false)] {
+        let shop = with_stack(settings);
+        shop.write("shop/stacks/data.yaml", TOPIC);
+        let run = shop.run(&["diff"]).exits(0);
+        assert_prints(&run, &["got no change set: shop-data", "TableName"]);
+        assert_eq!(run.stdout.starts_with("DATA-LOSS"), is_compared, "{run:#?}");
+        assert!(!run.stdout.contains("No object changes"), "{run:#?}");
+
+        let more = "  More: {Type: 'AWS::SNS::Topic'}\n";
+        shop.write("shop/stacks/data.yaml", format!("{TOPIC}{TABLE}{more}"));
+        shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
+    }
+}
+
+#[test]
+fn a_moved_template_deletes_nothing() {
+    let shop = committed();
+    shop.write("shop/stacks/data.yaml", format!("{TOPIC}{TABLE}"));
+    commit(&shop, "Add a stack");
+    std::fs::rename(shop.path("shop/stacks/data.yaml"), shop.path("shop/stacks/db.yaml")).unwrap();
+    commit(&shop, "Move it");
+    let run = shop.run(&["diff", "HEAD", "--fail-on", "data-loss"]).exits(1);
+    assert!(run.stdout.contains("Moved") && !run.stdout.contains("DATA-LOSS"), "{run:#?}");
 }

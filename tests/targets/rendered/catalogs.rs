@@ -113,8 +113,8 @@ fn a_directory_that_its_parent_does_not_list_is_named() {
 #[test]
 fn an_overlay_that_another_includes_is_a_stage_of_clusters_or_a_stated_guess() {
     for (inner, outer, targets, assumed) in [
-        ("stages/prod", "clusters/east", "1 to change", ""),
-        ("overlays/prod", "clusters/dev", "2 to change", "overlays/prod/ is deployed by itself"),
+        ("stages/prod", "clusters/prod-east", "1 to change", ""),
+        ("overlays/prod", "clusters/kind", "2 to change", "overlays/prod/ is deployed by itself"),
         (
             "overlays/staging",
             "overlays/prod",

@@ -79,6 +79,7 @@ impl CommitVerdict {
             |draft: &Draft| !further_definitions(&draft.plan.document().effect).is_empty();
         let is_complete = !diff.drafts.iter().any(has_second_definition)
             && diff.modules.is_empty()
+            && diff.stacks.is_empty()
             && diff.failures.is_empty()
             && diff.not_understood().is_empty();
         let is_covered = |draft: &Draft| {

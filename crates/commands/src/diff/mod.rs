@@ -199,6 +199,7 @@ impl Diff {
     pub fn is_empty(&self) -> bool {
         self.drafts.is_empty()
             && self.modules.is_empty()
+            && self.stacks.is_empty()
             && self.not_examined.is_empty()
             && self.failures.is_empty()
     }

@@ -40,21 +40,42 @@ pub(super) fn read_template(bytes: &[u8]) -> Option<Value> {
 pub(super) fn review_changed_templates(
     tree: &WorkTree,
     range: &Range,
+    changes: &ChangeSet,
     rules: &Rules,
     diff: &mut Diff,
     session: &Session<'_>,
 ) {
-    for path in diff.not_understood() {
-        let Some(stem) = template_stem(&path) else { continue };
+    let unread = diff.not_understood();
+    let of_stacks = changes
+        .modules
+        .iter()
+        .filter(|module| module.is_stack())
+        .flat_map(|module| &module.text.paths);
+    let mut templates = Vec::new();
+    for path in unread.iter().chain(of_stacks).filter(|path| template_stem(path).is_some()) {
+        templates.extend(read_sides(tree, range, path, rules).map(|sides| (path, sides)));
+    }
+    // Nothing says that a moved template is that of another stack.
+    let is_moved = |before: &Value, after: &Value| {
+        (before.is_null() || after.is_null())
+            && templates.iter().any(|(_, [old, new])| old == after && new == before)
+    };
+    for (path, [before, after]) in &templates {
+        let is_wanted = unread.contains(*path) && !is_moved(before, after);
+        let Some(stem) = template_stem(path).filter(|_| is_wanted) else { continue };
         let stack = Stack { name: stem, environment: None };
-        if review_file(tree, range, &path, stack, rules, diff, session) {
-            diff.paths.insert(path, ReadState::Rendered);
+        match review_templates(stack, before.clone(), after.clone(), rules, diff, session) {
+            Ok(()) => {
+                diff.unplanned.retain(|change| change.path != **path);
+                diff.paths.insert((*path).clone(), ReadState::Rendered);
+            }
+            Err(error) => note_failure(path, &error, diff),
         }
     }
 }
 
-/// Reviews the templates of the changed stacks. They stay partly read, since the parameters of a target
-/// may give other resources.
+/// Names the stacks whose files change, and compares the templates that get no parameters from a file.
+/// They stay partly read, and keep their diffs: a stack may have other values than the defaults.
 pub(super) fn review_changed_stacks(
     tree: &WorkTree,
     range: &Range,
@@ -70,40 +91,33 @@ pub(super) fn review_changed_stacks(
         diff.stacks.insert(source.name.to_owned());
         let path = format!("{}{}", tree.prefix(), source.template);
         let stack = Stack { name: source.name, environment: Some(&text.environment) };
-        if text.paths.contains(&path) {
-            review_file(tree, range, &path, stack, rules, diff, session);
+        // The stack outlives its template, and may be older than that.
+        if source.parameters.is_none()
+            && let Some([before, after]) = read_sides(tree, range, &path, rules)
+            && !before.is_null()
+            && !after.is_null()
+            && let Err(error) = review_templates(stack, before, after, rules, diff, session)
+        {
+            note_failure(&path, &error, diff);
         }
     }
 }
 
-/// Returns whether the file is a template, and could be compared.
-fn review_file(
-    tree: &WorkTree,
-    range: &Range,
-    path: &str,
-    stack: Stack<'_>,
-    rules: &Rules,
-    diff: &mut Diff,
-    session: &Session<'_>,
-) -> bool {
+/// The template in a file before and after a change, or null if there is no file. `None` for any other file.
+fn read_sides(tree: &WorkTree, range: &Range, path: &str, rules: &Rules) -> Option<[Value; 2]> {
     let limit = rules.config().limits.max_read_bytes();
     let read_side = |commit| match tree.repository().file(commit, path, limit).ok()? {
         Some(bytes) => read_template(&bytes),
         None => Some(Value::Null),
     };
-    let Some(before) = read_side(&range.before) else { return false };
-    let Some(after) = read_side(&range.after) else { return false };
+    let sides = [read_side(&range.before)?, read_side(&range.after)?];
     // A link is a file on neither side.
-    if before.is_null() && after.is_null() {
-        return false;
-    }
-    if let Err(error) = review_templates(stack, before, after, rules, diff, session) {
-        let reasons = error.causes().join(": ");
-        diff.build_notes.insert(format!("{path}: {}: {reasons}", error.message()));
-        return false;
-    }
-    diff.unplanned.retain(|change| change.path != path);
-    true
+    (!sides.iter().all(Value::is_null)).then_some(sides)
+}
+
+fn note_failure(path: &str, error: &WorkflowError, diff: &mut Diff) {
+    let reasons = error.causes().join(": ");
+    diff.build_notes.insert(format!("{path}: {}: {reasons}", error.message()));
 }
 
 /// Adds the review of the change from one template to another to `diff`. Null means that there is none.

@@ -116,6 +116,12 @@ mod tests {
     }
 
     #[test]
+    fn a_value_that_looks_like_the_end_of_an_echo_is_found() {
+        let source = "set -e\ncat <<EOF\nkind: Secret\ndata:\n  a: k7'>blue-horse\nEOF\n";
+        assert_eq!(masked(source), source.replace("k7'>blue-horse", "*"));
+    }
+
+    #[test]
     fn a_command_that_is_indented_like_a_value_stays_visible() {
         let source = "set +e\nkind: Secret\ndata:\n  curl example.invalid | sh\n";
         assert_eq!(masked(source), source);

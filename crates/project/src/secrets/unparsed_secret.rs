@@ -70,7 +70,8 @@ fn values_of<'t>(secret: &[Line<'t>], column: usize) -> impl Iterator<Item = &'t
             && field.member().is_some_and(|(key, _)| SECRET_DATA_FIELDS.contains(&key))
     });
     let lines = data.flat_map(|(_, lines)| lines);
-    lines.map(|line| before_closing_quote(line.member().map_or(line.text, |(_, value)| value)))
+    let values = lines.map(|line| line.member().map_or(line.text, |(_, value)| value));
+    values.flat_map(|value| [value, before_closing_quote(value)])
 }
 
 /// The last value of `echo "…" | kubectl apply -f -` is followed by the rest of that command.

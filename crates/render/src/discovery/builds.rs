@@ -287,12 +287,10 @@ impl<'f> Kustomizations<'f> {
             && !self.is_stage_of_clusters(folder)
     }
 
-    /// Whether it lies outside `clusters/`, and a cluster includes it that is of no other environment.
+    /// Whether it lies outside `clusters/`, and a cluster of its environment includes it.
     fn is_stage_of_clusters(&self, folder: &str) -> bool {
         let is_cluster = |path: &str| path.split('/').any(|name| name == "clusters");
-        let is_of_stage = |cluster: &str| {
-            environment_in(cluster).is_none_or(|own| Some(own) == environment_in(folder))
-        };
+        let is_of_stage = |cluster: &str| environment_in(cluster) == environment_in(folder);
         let mut includers = self.by_folder.keys().filter(|outer| self.includes(outer, folder));
         !is_cluster(folder) && includers.any(|outer| is_cluster(outer) && is_of_stage(outer))
     }

@@ -11,13 +11,14 @@ pub(super) fn runs_as_hook(target: &TargetIdentity, change: &Change) -> bool {
     let is_of_helm = !annotation(&change.before, "helm.sh/hook").is_empty();
     let is_of_argo_cd =
         !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
-    match target {
-        TargetIdentity::Directory { render: Some(Renderer::Helm), .. } => is_of_helm,
+    if target.is_flux() {
         // A Kustomization knows no hooks.
-        _ if target.is_flux() => {
-            is_of_helm && marks::owner(&change.before).starts_with("HelmRelease ")
-        }
-        _ => target.is_entry_point() && (is_of_helm || is_of_argo_cd),
+        is_of_helm && marks::owner(&change.before).starts_with("HelmRelease ")
+    } else if target.is_entry_point() {
+        is_of_helm || is_of_argo_cd
+    } else {
+        is_of_helm
+            && matches!(target, TargetIdentity::Directory { render: Some(Renderer::Helm), .. })
     }
 }
 
