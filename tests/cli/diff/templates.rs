@@ -1,6 +1,6 @@
 //! CloudFormation templates, and the output of Pulumi.
 
-use super::{Shop, assert_prints, commit, committed};
+use super::{Shop, assert_prints, commit, committed, run_git};
 
 const TOPIC: &str = "Parameters:\n  Password: {Type: String, NoEcho: true}\n\
     Resources:\n  News: {Type: 'AWS::SNS::Topic'}\n";
@@ -99,5 +99,12 @@ fn a_moved_template_deletes_nothing() {
     std::fs::rename(shop.path("shop/stacks/data.yaml"), shop.path("shop/stacks/db.yaml")).unwrap();
     commit(&shop, "Move it");
     let run = shop.run(&["diff", "HEAD", "--fail-on", "data-loss"]).exits(1);
+    assert!(run.stdout.contains("Moved") && !run.stdout.contains("DATA-LOSS"), "{run:#?}");
+
+    let shop = with_stack("");
+    run_git(&shop, &["mv", "stacks/data.yaml", "stacks/db.yaml"]);
+    let config = shop.text("shop/countersign.toml").replace("data.yaml", "db.yaml");
+    shop.write("shop/countersign.toml", config);
+    let run = shop.run(&["diff"]).exits(0);
     assert!(run.stdout.contains("Moved") && !run.stdout.contains("DATA-LOSS"), "{run:#?}");
 }

@@ -33,11 +33,6 @@ pub struct ModuleChange {
 }
 
 impl ModuleChange {
-    /// Whether it is of a stack whose files can be read.
-    pub fn is_stack(&self) -> bool {
-        self.stack.is_some()
-    }
-
     /// Whether a plan is of this target, and for a stack also deploys exactly its files.
     pub fn is_planned_by(&self, plan: &PlanDocument) -> bool {
         let proposal = &plan.proposal;

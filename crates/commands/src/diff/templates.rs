@@ -1,5 +1,8 @@
 //! Reviews the change of a CloudFormation template, without an AWS account.
 
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
 use countersign_change::proposal::template_stem;
 use countersign_change::request::{ChangeSet, ReadState, WorkTree};
 use countersign_core::document::ids::Label;
@@ -40,34 +43,36 @@ pub(super) fn read_template(bytes: &[u8]) -> Option<Value> {
 pub(super) fn review_changed_templates(
     tree: &WorkTree,
     range: &Range,
-    changes: &ChangeSet,
     rules: &Rules,
     diff: &mut Diff,
     session: &Session<'_>,
 ) {
-    let unread = diff.not_understood();
-    let of_stacks = changes
-        .modules
-        .iter()
-        .filter(|module| module.is_stack())
-        .flat_map(|module| &module.text.paths);
-    let mut templates = Vec::new();
-    for path in unread.iter().chain(of_stacks).filter(|path| template_stem(path).is_some()) {
-        templates.extend(read_sides(tree, range, path, rules).map(|sides| (path, sides)));
-    }
+    let templates_among = |paths: BTreeSet<String>| {
+        let paths = paths.into_iter().filter(|path| template_stem(path).is_some());
+        Vec::from_iter(
+            paths.filter_map(|path| Some((read_sides(tree, range, &path, rules)?, path))),
+        )
+    };
+    let templates = templates_among(diff.not_understood());
+    let of_targets = LazyCell::new({
+        let paths = diff.paths_in(ReadState::PartlyRead);
+        || templates_among(paths)
+    });
     // Nothing says that a moved template is that of another stack.
     let is_moved = |before: &Value, after: &Value| {
         (before.is_null() || after.is_null())
-            && templates.iter().any(|(_, [old, new])| old == after && new == before)
+            && templates
+                .iter()
+                .chain(&*of_targets)
+                .any(|([old, new], _)| old == after && new == before)
     };
-    for (path, [before, after]) in &templates {
-        let is_wanted = unread.contains(*path) && !is_moved(before, after);
-        let Some(stem) = template_stem(path).filter(|_| is_wanted) else { continue };
+    for ([before, after], path) in &templates {
+        let Some(stem) = template_stem(path).filter(|_| !is_moved(before, after)) else { continue };
         let stack = Stack { name: stem, environment: None };
         match review_templates(stack, before.clone(), after.clone(), rules, diff, session) {
             Ok(()) => {
-                diff.unplanned.retain(|change| change.path != **path);
-                diff.paths.insert((*path).clone(), ReadState::Rendered);
+                diff.unplanned.retain(|change| change.path != *path);
+                diff.paths.insert(path.clone(), ReadState::Rendered);
             }
             Err(error) => note_failure(path, &error, diff),
         }

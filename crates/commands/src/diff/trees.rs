@@ -118,9 +118,7 @@ impl<'c> TreeComparer<'c> {
         if !self.rules.is_project() && !workflows.is_empty() {
             diff.workflows = changes.read_unsigned(workflows, self.tree, config)?;
         }
-        templates::review_changed_templates(
-            self.tree, range, &changes, self.rules, &mut diff, session,
-        );
+        templates::review_changed_templates(self.tree, range, self.rules, &mut diff, session);
         templates::review_changed_stacks(
             self.tree, range, &changes, self.rules, &mut diff, session,
         );
