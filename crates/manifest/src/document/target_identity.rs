@@ -153,6 +153,11 @@ impl TargetIdentity {
         matches!(self, Self::Directory { render: Some(renderer), .. } if renderer.is_controller())
     }
 
+    /// Whether it is the directory of one Helm chart.
+    pub fn is_chart(&self) -> bool {
+        matches!(self, Self::Directory { render: Some(Renderer::Helm), .. })
+    }
+
     /// Whether the plan has only to be merged, so that an apply looks at nothing and runs nothing:
     /// it is about source text, or about what a command prints.
     pub fn is_applied_by_merge(&self) -> bool {

@@ -2,7 +2,7 @@
 //!
 //! Sources: `getSyncTasks` in gitops-engine, and "Chart Hooks" in the documentation of Helm.
 
-use countersign_manifest::document::effect::{Change, Renderer, TargetIdentity};
+use countersign_manifest::document::effect::{Change, TargetIdentity};
 use countersign_plan::built::marks;
 use countersign_risk::objects::object_fields::annotation;
 
@@ -17,8 +17,7 @@ pub(super) fn runs_as_hook(target: &TargetIdentity, change: &Change) -> bool {
     } else if target.is_entry_point() {
         is_of_helm || is_of_argo_cd
     } else {
-        is_of_helm
-            && matches!(target, TargetIdentity::Directory { render: Some(Renderer::Helm), .. })
+        is_of_helm && target.is_chart()
     }
 }
 
