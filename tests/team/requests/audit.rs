@@ -206,9 +206,27 @@ fn a_merge_under_a_pushed_configuration_is_not_called_ready() {
     office.ok("echo '# Pushed' >> countersign.toml; save; git push -q origin main");
     let text = office.says("cs status", 0, "the configuration on this branch is not approved");
     assert!(!text.contains(": ready"), "{text}");
-    office.ok("mkdir -p .github/workflows; echo 'run: countersign ci merged --rules-since HEAD' > .github/workflows/apply.yml
-        save; git push -q origin main");
-    office.says("cs status", 0, ": ready");
+}
+
+#[test]
+fn status_judges_the_configuration_from_the_commit_that_a_workflow_names() {
+    let office = office_with_approved_branch();
+    office.ok("git merge -q --no-ff -m Merge one; mkdir -p .github/workflows");
+    let status_after = |edit: &str, expected: &str| {
+        office.ok(&format!("{edit}; save; git push -q origin main"));
+        office.says("cs status", 0, expected);
+    };
+    let (push, refused) = ("echo '# Pushed' >> countersign.toml", "is not approved");
+    let write = |line: &str| format!("echo \"{line}\" > .github/workflows/apply.yml");
+    status_after(push, refused);
+    status_after(&write("# After a loss of keys, add --rules-since COMMIT"), refused);
+    status_after(
+        &write("run: countersign ci merged --rules-since $(git rev-parse HEAD)"),
+        ": ready",
+    );
+    status_after(push, refused);
+    status_after(&write("run: countersign ci merged --rules-since=\\$RESET"), ": ready");
+    status_after(&write("run: countersign ci merged"), refused);
 }
 
 #[test]

@@ -17,6 +17,7 @@ use super::FollowUps;
 use super::follow_up::NAME_INFIX;
 use crate::Session;
 use crate::pull_requests::merged_records::remaining_refs;
+use crate::rules::reset::Reset;
 use crate::rules::rule_history;
 use crate::session::checkout;
 
@@ -71,12 +72,14 @@ impl ProtectedBranch {
     /// Why no job applies a merge, if the configuration is known to lack its approval.
     pub(crate) fn refusal_of_rules(&self, session: &mut Session<'_>) -> Option<WorkflowError> {
         let Self { tree, tip, .. } = self;
+        let reset = Reset::in_workflows(tree, tip).ok()?;
+        if matches!(reset, Reset::Unknown) {
+            return None;
+        }
         // The records that are fetched already nearly always do.
-        rule_history::ensure_approved_since(tree, tip, None, session).err()?;
-        let refusal = rule_history::ensure_approved(tree, tip, None, session).err()?;
-        // Only a workflow knows from which commit an administrator has reset the rules.
-        let resets = tree.repository().files_with_text(tip, ":/*.y*ml", "--rules-since").ok()?;
-        (refusal.code() == Code::ApprovalRequired && resets.is_empty()).then_some(refusal)
+        rule_history::ensure_approved_since(tree, tip, reset.commit(), session).err()?;
+        let refusal = rule_history::ensure_approved(tree, tip, reset.commit(), session).err()?;
+        (refusal.code() == Code::ApprovalRequired).then_some(refusal)
     }
 
     /// The merge that has recorded or committed exactly this plan.

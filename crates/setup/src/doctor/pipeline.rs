@@ -5,6 +5,7 @@ use std::path::Path;
 use countersign_change::request::{RemoteBranches, WorkTree};
 use countersign_commands::Session;
 use countersign_commands::pull_requests::web_address::web_address;
+use countersign_commands::rules::reset::Reset;
 use countersign_commands::rules::rule_history;
 use countersign_commands::session::checkout;
 use countersign_project::git::COMMIT_ADDRESS;
@@ -27,9 +28,10 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
         let protected = listed.protected()?;
         tree.repository().fetch_commits(&listed.remote, &[&protected.head])?;
         let address = tree.repository().address(&listed.remote)?;
-        Ok((tree, protected, address, listed.remote))
+        let reset = Reset::in_workflows(&tree, &protected.head)?;
+        Ok((tree, protected, address, listed.remote, reset))
     });
-    let Some((tree, protected, address, remote)) = findings.attempt(
+    let Some((tree, protected, address, remote, reset)) = findings.attempt(
         "the remote origin can be read",
         "the remote origin cannot be read",
         remote,
@@ -38,20 +40,16 @@ pub(super) fn check(trusted: &Trusted, findings: &mut Findings, session: &mut Se
     };
     level::check_published(&tree, &protected.branch, &protected.head, &address, findings);
     let (top, branch) = (tree.top(), protected.branch.short());
-    let installed = pipeline::find_installed(top);
-    // Only the workflow knows from which commit an administrator has reset the rules.
-    let is_reset =
-        |(_, folder, _): &(_, &str, _)| workflow_texts(&tree, folder).contains("--rules-since");
-    if trusted.config.approve_rule_changes && !installed.as_ref().is_some_and(is_reset) {
+    if trusted.config.approve_rule_changes && !matches!(reset, Reset::Unknown) {
         findings.attempt(
             format!("each configuration change on {branch} was approved"),
             format!(
                 "the configuration on {branch} is not known to be approved, so no merge is applied"
             ),
-            rule_history::ensure_approved(&tree, &protected.head, None, session),
+            rule_history::ensure_approved(&tree, &protected.head, reset.commit(), session),
         );
     }
-    let Some((forge, folder, script)) = installed else {
+    let Some((forge, folder, script)) = pipeline::find_installed(top) else {
         return findings.fail(
             State::Problem,
             "`ci setup` has written a pipeline",
