@@ -108,3 +108,38 @@ fn a_moved_template_deletes_nothing() {
     let run = shop.run(&["diff"]).exits(0);
     assert!(run.stdout.contains("Moved") && !run.stdout.contains("DATA-LOSS"), "{run:#?}");
 }
+
+#[test]
+fn a_template_that_is_moved_and_edited_loses_only_what_the_edit_removes() {
+    let queue = "  Jobs: {Type: 'AWS::SQS::Queue'}\n";
+    let review = |moved: String| {
+        let shop = committed();
+        shop.write("shop/stacks/data.yaml", format!("{TOPIC}{TABLE}"));
+        commit(&shop, "Add a stack");
+        std::fs::remove_file(shop.path("shop/stacks/data.yaml")).unwrap();
+        shop.write("shop/stacks/db.yaml", moved);
+        commit(&shop, "Move it");
+        let gated = shop.run(&["diff", "HEAD", "--fail-on", "data-loss"]);
+        assert_ne!(gated.code, Some(0), "{gated:#?}");
+        gated.stdout
+    };
+    let grown = review(format!("{TOPIC}{TABLE}{queue}"));
+    assert!(grown.contains("1 to add") && !grown.contains("DATA-LOSS"), "{grown}");
+    let shrunk = review(TOPIC.to_owned());
+    assert!(shrunk.starts_with("DATA-LOSS") && shrunk.contains("1 to destroy"), "{shrunk}");
+    let unrelated = review(format!("Resources:\n{queue}"));
+    assert!(
+        unrelated.starts_with("DATA-LOSS") && unrelated.contains("3 to destroy"),
+        "{unrelated}"
+    );
+}
+
+#[test]
+fn a_resource_that_two_stacks_get_is_in_no_namespace() {
+    let shop = committed();
+    for name in ["east", "west"] {
+        shop.write(&format!("shop/stacks/{name}.yaml"), TOPIC);
+    }
+    commit(&shop, "Add two stacks");
+    assert_prints(&shop.run(&["diff", "HEAD"]).exits(0), &["In stacks stacks-east, stacks-west"]);
+}

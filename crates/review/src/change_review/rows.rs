@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::root_module::MODULE_GROUP;
+use countersign_manifest::document::stack::STACK_GROUP;
 
 use super::group_by;
 use super::noise::Omitted;
@@ -284,9 +285,9 @@ fn row(members: &[&Entry<'_>], description: Description, places: &Places) -> Row
         members.iter().flat_map(|entry| &entry.namespaces).copied().collect();
     if row.description.mark == Mark::Create && !namespaces.is_empty() {
         let names = comma_list(&Vec::from_iter(namespaces), Detail::Full, |name| Span::name(*name));
-        row.description
-            .parts
-            .insert(0, Part::Note([vec![Span::text("In namespaces ")], names].concat()));
+        let is_of_stacks = members.iter().all(|entry| entry.id.group == STACK_GROUP);
+        let lead = if is_of_stacks { "In stacks " } else { "In namespaces " };
+        row.description.parts.insert(0, Part::Note([vec![Span::text(lead)], names].concat()));
     }
     if members.len() <= MAX_IN_SUBJECT {
         let names: Vec<Line> = members.iter().map(|entry| name(entry)).collect();
