@@ -30,7 +30,9 @@ const MAX_COMPARISONS: usize = 10_000;
 /// An item's index in the old and in the new list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ItemPair {
+    /// The key of the new item, or of the old one if it is removed.
     pub(super) key: Option<String>,
+    pub(super) old_key: Option<String>,
     pub(super) before: Option<usize>,
     pub(super) after: Option<usize>,
 }
@@ -72,13 +74,16 @@ pub(super) fn pair(old: &[Value], new: &[Value]) -> Vec<ItemPair> {
             pairing.join(at, at);
         }
     }
+    let old_key = |at: &usize| old_keys.get(*at).cloned().flatten();
     let removed = pairing.old.iter().map(|at| ItemPair {
-        key: old_keys.get(*at).cloned().flatten(),
+        key: old_key(at),
+        old_key: old_key(at),
         before: Some(*at),
         after: None,
     });
     let others = new_keys.into_iter().enumerate().map(|(at, key)| ItemPair {
         key,
+        old_key: pairing.twins.get(&at).and_then(old_key),
         before: pairing.twins.get(&at).copied(),
         after: Some(at),
     });

@@ -157,7 +157,7 @@ impl Place {
 
     fn lists(&self, old: &[Value], new: &[Value], found: &mut Vec<Difference>) {
         let pairs = list_items::pair(old, new);
-        for ItemPair { key, before, after } in &pairs {
+        for ItemPair { key, before, after, .. } in &pairs {
             let (was, is) = (before.and_then(|at| old.get(at)), after.and_then(|at| new.get(at)));
             if was == is {
                 continue;
@@ -176,19 +176,20 @@ impl Place {
             return;
         }
         let names: BTreeSet<_> = old.iter().filter_map(name_in).collect();
-        let name = |one: &&ItemPair| match (&one.key, one.before.and_then(|at| old.get(at))) {
+        // An item that moves may also be edited, so each side has its own names.
+        let name = |one: &ItemPair, key: &Option<String>, item: Option<&Value>| match (key, item) {
             (Some(key), _) => key.as_str().into(),
             (None, Some(item)) if !item.is_object() => item.clone(),
             (None, Some(item)) if names.len() == old.len() => name_in(item).into(),
             (None, _) => format!("item {}", one.before.unwrap_or_default()).into(),
         };
-        let after = kept.iter().map(name).collect();
+        let new_name = |one: &&ItemPair| name(one, &one.key, one.after.and_then(|at| new.get(at)));
+        let old_name =
+            |one: &&ItemPair| name(one, &one.old_key, one.before.and_then(|at| old.get(at)));
+        let after = kept.iter().map(new_name).collect();
         kept.sort_by_key(|one| one.before);
-        found.push(self.difference(
-            Aspect::Order,
-            Some(kept.iter().map(name).collect()),
-            Some(after),
-        ));
+        let before = kept.iter().map(old_name).collect();
+        found.push(self.difference(Aspect::Order, Some(before), Some(after)));
     }
 
     /// Compares the documents in two strings, and returns whether that tells all that differs.

@@ -89,6 +89,11 @@ fn list_items_are_matched_by_key_or_by_likeness() {
             vec!["a(order)  [A, B] -> [B, A]"],
         ),
         (
+            json!(["p", "q", "r"]),
+            json!(["r", "s", "p"]),
+            vec!["a[1]  q -> s", "a(order)  [p, q, r] -> [r, s, p]"],
+        ),
+        (
             json!([rule("pods", json!(["get"])), rule("secrets", json!(["get"]))]),
             json!([rule("secrets", json!(["get", "list"]))]),
             vec![
