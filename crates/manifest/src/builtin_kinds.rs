@@ -49,7 +49,10 @@ pub fn is_builtin(group: &str) -> bool {
         || (group.ends_with(".k8s.io") && !group.contains(".x-k8s.io"))
             && !matches!(
                 group,
-                "gateway.networking.k8s.io" | "snapshot.storage.k8s.io" | "metrics.k8s.io"
+                "gateway.networking.k8s.io"
+                    | "groupsnapshot.storage.k8s.io"
+                    | "snapshot.storage.k8s.io"
+                    | "metrics.k8s.io"
             )
 }
 

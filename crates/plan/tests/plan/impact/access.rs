@@ -200,6 +200,38 @@ fn a_loosened_webhook_names_what_it_loses() {
 }
 
 #[test]
+fn a_webhook_that_moves_to_a_served_version_still_gets_the_writes() {
+    let name = "admissionregistration.k8s.io/ValidatingWebhookConfiguration//guard";
+    let mut old = webhook("Ignore");
+    old["webhooks"][0]["rules"] = json!([{"apiGroups": ["shop.example"], "apiVersions": ["v1beta1"],
+        "resources": ["coupons"], "operations": ["CREATE"]}]);
+    for (version, policy, is_loosened) in
+        [("v1", "Equivalent", false), ("v1", "Exact", true), ("v9", "Equivalent", true)]
+    {
+        let edits = [
+            ("/webhooks/0/rules/0/apiVersions", json!([version])),
+            ("/webhooks/0/matchPolicy", json!(policy)),
+        ];
+        let outcome = folder([old.clone()]).create(definition()).update_all(name, &edits).run();
+        let reasons = &outcome.of(name).reasons;
+        let says = "no longer lists version v1beta1 of coupons";
+        let is_said = reasons.iter().any(|reason| reason.says.contains(says));
+        assert_eq!(is_said, is_loosened, "{version} {policy}: {reasons:?}");
+    }
+}
+
+#[test]
+fn a_webhook_for_group_snapshots_keeps_no_pod_from_starting() {
+    let mut hook = webhook("Fail");
+    hook["webhooks"][0]["rules"][0]["apiGroups"] = json!(["groupsnapshot.storage.k8s.io"]);
+    hook["webhooks"][0]["rules"][0]["resources"] = json!(["volumegroupsnapshots"]);
+    let outcome = shop().create(hook).run();
+    let name = "admissionregistration.k8s.io/ValidatingWebhookConfiguration//guard";
+    let said = format!("{:?}", outcome.of(name).reasons);
+    assert!(said.contains("cannot be written") && !said.contains("pods from starting"), "{said}");
+}
+
+#[test]
 fn admission_and_aggregated_apis() {
     let mut table = Table::default();
     let name = "admissionregistration.k8s.io/ValidatingWebhookConfiguration//guard";

@@ -59,7 +59,7 @@ fn check_webhooks(context: &RuleContext<'_>, out: &mut Findings) {
             continue;
         }
         check_fail_closed(context, old, hook, out);
-        if let Some(says) = old.and_then(|old| describe_loosening(old, hook)) {
+        if let Some(says) = old.and_then(|old| describe_loosening(context, old, hook)) {
             out.loosens("webhook.loosened", says);
         }
     }
@@ -138,17 +138,46 @@ pub(super) fn is_same_client(old: Option<&Value>, new: Option<&Value>) -> bool {
 }
 
 /// How a write can get past a webhook that checked it before.
-fn describe_loosening(old: &Value, new: &Value) -> Option<String> {
+fn describe_loosening(context: &RuleContext<'_>, old: &Value, new: &Value) -> Option<String> {
     if fails_closed(old) && !fails_closed(new) {
         return Some("writes pass unchecked while its webhook is down".to_owned());
     }
-    if let Some([_, _, resource, ..]) = expand_rules(old).difference(&expand_rules(new)).next() {
-        return Some(format!("a webhook loses a rule for {}", quote::name(resource)));
+    let kept = expand_rules(new);
+    for lost @ [group, version, resource, ..] in &expand_rules(old) - &kept {
+        let others = other_versions(lost, &kept);
+        let [name, version] = [resource, version].map(quote::name);
+        if others.is_empty() {
+            return Some(format!("a webhook loses a rule for {name}"));
+        }
+        // Source: Kubernetes documentation, "Matching requests: matchPolicy".
+        let is_converted = text(new, "/matchPolicy") != "Exact"
+            && others.iter().any(|other| is_served(context, group, resource, other));
+        if !is_converted {
+            return Some(format!("a webhook no longer lists version {version} of {name}"));
+        }
     }
     let may_select_fewer =
         !selects_all_of(new, old) || old.get("matchConditions") != new.get("matchConditions");
     may_select_fewer
         .then(|| "the selectors or conditions of a webhook may match fewer writes".to_owned())
+}
+
+/// The versions for which `rules` have what `lost` is for its own version.
+fn other_versions<'r>(lost: [&str; 5], rules: &BTreeSet<[&'r str; 5]>) -> Vec<&'r str> {
+    let [group, _, resource, verb, scope] = lost;
+    let versions = BTreeSet::from_iter(rules.iter().map(|[_, version, ..]| *version));
+    let has_rule = |version: &&str| rules.contains(&[group, version, resource, verb, scope]);
+    versions.into_iter().filter(has_rule).collect()
+}
+
+/// Whether the plan has a CRD that serves this version.
+fn is_served(context: &RuleContext<'_>, group: &str, resource: &str, version: &str) -> bool {
+    let name = format!("{resource}.{group}");
+    let definition = id("apiextensions.k8s.io", "CustomResourceDefinition", "", &name);
+    context.change_for(&definition).filter(|_| !is_builtin(group)).is_some_and(|change| {
+        let mut versions = list(change.after, "/spec/versions").iter();
+        versions.any(|one| text(one, "/name") == version && one.get("served") == Some(&true.into()))
+    })
 }
 
 /// Whether the selectors of one webhook match all that those of another do.
