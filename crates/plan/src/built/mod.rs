@@ -114,7 +114,7 @@ fn reason(class: Class, certainty: Certainty, rule: &str, says: &str) -> Reason 
 }
 
 fn removed_application() -> Assessment {
-    let says = "the plan lists what goes with it";
+    let says = "the plan lists what happens to its objects";
     assessment(Class::Mutating, Certainty::Certain, "gitops.removed", says)
 }
 
