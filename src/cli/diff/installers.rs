@@ -35,10 +35,10 @@ pub(super) fn about_unused_base(
     directories_of_bases: &BTreeMap<String, String>,
 ) -> Option<String> {
     let directory = target.path.as_str();
-    let neighbor =
-        directories_of_bases.get(split(directory).0).filter(|base| *base != directory)?;
-    environment_of_folder(directory).is_none().then(|| {
-        format!("{directory}/ is deployed by itself; no overlay includes it, unlike {neighbor}/")
+    let is_beside_base =
+        directories_of_bases.get(split(directory).0).is_some_and(|base| base != directory);
+    (is_beside_base && environment_of_folder(directory).is_none()).then(|| {
+        format!("{directory}/ is deployed by itself; overlays include only what is beside it")
     })
 }
 

@@ -257,7 +257,12 @@ proptest! {
         prop_assert_eq!(first.starts_with("DATA-LOSS"), loses_claim, "{}", review);
         let environments: BTreeSet<&str> = changed.iter().map(|(environment, _)| environment.as_str()).collect();
         let named = Vec::from_iter(ENVIRONMENTS.into_iter().filter(|name| first.contains(name)));
-        let counts_others = first.contains("prod and 2 other environments") && environments.len() == 3;
+        // A base that is assumed to be deployed is a target, but no environment.
+        let bases = assumed.iter().filter(|name| of_assumed_bases.iter().any(|(_, object)| object.contains(**name)));
+        let unnamed_bases = bases.clone().filter(|name| !first.contains(&format!(" in {name}:"))).count();
+        let noun = if bases.count() == 0 { "environments" } else { "targets" };
+        let unnamed = environments.len().saturating_sub(named.len()) + unnamed_bases;
+        let counts_others = first.contains(&format!("prod and {unnamed} other {noun}"));
         prop_assert!(counts_others || named == Vec::from_iter(environments), "{review}");
         prop_assert!(first.len() <= 100, "{review}");
     }

@@ -178,7 +178,12 @@ pub(crate) fn headline(
             .or_else(|| new_images(&entries).filter(|_| is_only_danger))
             .map(|upgrade| beside_alarm(capitalize(upgrade.action), left));
         // Beside a danger, other dangers matter more than restarts.
-        vec![upgrade, others, restarts]
+        if !is_only_danger && count_width > left {
+            let more = count_dangerous(&entries) - opening.told.len();
+            vec![Some(vec![Span::text(format!(" {more} more dangerous."))]), upgrade]
+        } else {
+            vec![upgrade, others, restarts]
+        }
     } else {
         // Without one of these two, a part of the change would pass for all of it.
         let needed = if reach.is_empty() { count_width } else { width(&reach) };

@@ -164,6 +164,15 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
             entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),
         );
     }
+    if object.renamed_to.is_some() && object.description.risk.class == Class::DataLoss {
+        let is_lost_alike = |other: &Entry<'_>| {
+            (&other.plans, &other.id.kind) == (&entry.plans, &entry.id.kind)
+                && other.first.renamed_to.is_some()
+                && other.first.description.risk.class == Class::DataLoss
+        };
+        let positions = entries.iter().enumerate().filter(|(_, other)| is_lost_alike(other));
+        told.extend(positions.map(|(at, _)| at));
+    }
     if let more @ 1.. = told.len() - 1 {
         name.push(Span::text(format!(" and {more} more")));
     }
