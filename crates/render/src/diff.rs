@@ -250,6 +250,8 @@ impl Builds {
             engine.check_releases(&old_sources, &new_sources, &mut diff.report)?;
             if diff.failure.is_none() && diff.differences().next().is_some() {
                 diff.report.warnings.extend(warnings_about_cluster(engine, &new_sources)?);
+                let version = engine.default_version_in_folder(&diff, &new_sources)?;
+                diff.report.warnings.extend(version.as_deref().map(warning_about_version));
             }
         }
         // A side that lacks the folder is bound to all of it. Only the other side tells what is deployed.
@@ -334,6 +336,8 @@ fn compare_applications(
     let notes = Vec::from_iter(notes);
     let known = WithoutGuesses::of(&old, &new, destinations);
     let mut diff = BuildDiff { before, after, reads, failure: None, notes, report, known };
+    let version = engine.default_version_in_applications(&diff, &new)?;
+    diff.report.warnings.extend(version.as_deref().map(warning_about_version));
 
     // If objects differ, a path matters that seemed not to. It is one that some application read.
     let causes = || {
@@ -358,6 +362,13 @@ fn compare_applications(
     }
     diff.reads.extend(causes());
     Ok(Some(diff))
+}
+
+fn warning_about_version(version: &str) -> PlanWarning {
+    let message = format!(
+        "{version} is the version of Kubernetes that Helm assumes; where a chart prints that, the cluster gets its own, which a project can set in `helm.kube-version`"
+    );
+    PlanWarning { cause: PlanWarningCause::ChartLookup, subject: String::new(), message }
 }
 
 /// What a chart would render in another way in a cluster.

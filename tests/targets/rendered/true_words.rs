@@ -479,3 +479,54 @@ fn a_text_of_the_values_is_printed_once() {
     assert!(text.contains("+unused: 1") && text.contains("18 more lines"), "{text}");
     assert_eq!(text.matches("step9x").count(), 1, "{text}");
 }
+
+#[test]
+fn the_version_of_kubernetes_that_helm_assumes_is_said_to_be_assumed() {
+    let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\n\
+        data: {size: '{{ .Values.size }}', tag: '{{ .Values.tag | default .Capabilities.KubeVersion.Version }}'}\n";
+    let root = application("path: app");
+    let files = [
+        ("app/Chart.yaml", CHART),
+        ("app/values.yaml", "size: 1\ntag: old\n"),
+        ("app/templates/web.yaml", template),
+        ("root/app.yaml", &root),
+    ];
+    for files in [&files[..3], &files[..]] {
+        let team = without_project(files);
+        let is_said = |edit| review(&team, edit).contains("Kubernetes that Helm assumes");
+        assert!(!is_said("sed -i s/old/v1.21.0/ app/values.yaml"));
+        assert!(is_said("sed -i /tag/d app/values.yaml"));
+        assert!(!is_said("git commit -qam Untag; sed -i s/1/2/ app/values.yaml"));
+    }
+}
+
+fn claim(name: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: {name}, namespace: shop}}\n\
+         spec: {{resources: {{requests: {{storage: 1Gi}}}}}}\n"
+    )
+}
+
+#[test]
+fn a_first_line_without_room_for_all_counts_the_other_dangers() {
+    let service = "apiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop}
+spec: {selector: {app: web}, ports: [{port: 80}]}\n";
+    let team = without_project(&[
+        ("app/a.yaml", &claim("uploads-of-all-customers")),
+        ("app/b.yaml", service),
+        ("app/web.yaml", WEB),
+    ]);
+    let text = review(&team, "rm app/?.yaml; sed -i s/web:1/web:2/ app/web.yaml");
+    assert!(text.lines().next().unwrap().ends_with("(1Gi). 1 more dangerous."), "{text}");
+}
+
+#[test]
+fn the_first_line_counts_all_claims_that_a_renaming_deletes() {
+    let team = without_project(&[
+        ("app/a.yaml", &claim("uploads-data")),
+        ("app/b.yaml", &claim("invoices-data").replace("1Gi", "5Gi")),
+    ]);
+    let text = review(&team, "sed -i s/-data// app/?.yaml");
+    assert!(text.lines().next().unwrap().contains(" and 1 more"), "{text}");
+    assert_eq!(text.matches("-/+").count(), 2, "{text}");
+}

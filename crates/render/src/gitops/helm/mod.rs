@@ -3,6 +3,7 @@
 mod api_groups;
 mod builtin_apis;
 mod chart;
+mod default_version;
 mod ignored_values;
 pub(super) mod probe;
 mod value_names;
