@@ -110,28 +110,15 @@ fn a_moved_template_deletes_nothing() {
 }
 
 #[test]
-fn a_template_that_is_moved_and_edited_loses_only_what_the_edit_removes() {
-    let queue = "  Jobs: {Type: 'AWS::SQS::Queue'}\n";
-    let review = |moved: String| {
-        let shop = committed();
-        shop.write("shop/stacks/data.yaml", format!("{TOPIC}{TABLE}"));
-        commit(&shop, "Add a stack");
-        std::fs::remove_file(shop.path("shop/stacks/data.yaml")).unwrap();
-        shop.write("shop/stacks/db.yaml", moved);
-        commit(&shop, "Move it");
-        let gated = shop.run(&["diff", "HEAD", "--fail-on", "data-loss"]);
-        assert_ne!(gated.code, Some(0), "{gated:#?}");
-        gated.stdout
-    };
-    let grown = review(format!("{TOPIC}{TABLE}{queue}"));
-    assert!(grown.contains("1 to add") && !grown.contains("DATA-LOSS"), "{grown}");
-    let shrunk = review(TOPIC.to_owned());
-    assert!(shrunk.starts_with("DATA-LOSS") && shrunk.contains("1 to destroy"), "{shrunk}");
-    let unrelated = review(format!("Resources:\n{queue}"));
-    assert!(
-        unrelated.starts_with("DATA-LOSS") && unrelated.contains("3 to destroy"),
-        "{unrelated}"
-    );
+fn a_deleted_template_keeps_its_alarm_beside_a_new_one_that_is_only_similar() {
+    let shop = committed();
+    shop.write("shop/stacks/orders.yaml", format!("{TOPIC}{TABLE}"));
+    commit(&shop, "Add a stack");
+    std::fs::remove_file(shop.path("shop/stacks/orders.yaml")).unwrap();
+    shop.write("shop/stacks/search.yaml", format!("{TOPIC}{TABLE}{DATABASE}"));
+    commit(&shop, "Replace it");
+    let run = shop.run(&["diff", "HEAD", "--fail-on", "data-loss"]).exits(2);
+    assert_prints(&run, &["DATA-LOSS", "stacks-orders/Orders"]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Reviews the change of a CloudFormation template, without an AWS account.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use countersign_change::proposal::template_stem;
@@ -53,40 +54,29 @@ pub(super) fn review_changed_templates(
         )
     };
     let templates = templates_among(diff.not_understood());
-    if templates.is_empty() {
-        return;
-    }
-    let of_targets = templates_among(diff.paths_in(ReadState::PartlyRead));
-    for (sides, path) in &templates {
-        let Some(stem) = template_stem(path) else { continue };
+    let of_targets = LazyCell::new({
+        let paths = diff.paths_in(ReadState::PartlyRead);
+        || templates_among(paths)
+    });
+    // Nothing says that a moved template is that of another stack.
+    let is_moved = |before: &Value, after: &Value| {
+        (before.is_null() || after.is_null())
+            && templates
+                .iter()
+                .chain(&*of_targets)
+                .any(|([old, new], _)| old == after && new == before)
+    };
+    for ([before, after], path) in &templates {
+        let Some(stem) = template_stem(path).filter(|_| !is_moved(before, after)) else { continue };
         let stack = Stack { name: stem, environment: None };
-        let [before, after] = sides.clone();
-        // Nothing says whether a moved template is that of another stack, so both files stay text.
-        let is_other_end = |(other, _): &&_| is_move(sides, other) || is_move(other, sides);
-        let result = match templates.iter().find(is_other_end) {
-            Some(([_, moved], _)) if after.is_null() && *moved != before => {
-                review_templates(stack, before, moved.clone(), rules, diff, session)
-            }
-            Some(_) => continue,
-            None if of_targets.iter().any(|other| is_other_end(&other)) => continue,
-            None => review_templates(stack, before, after, rules, diff, session).map(|()| {
+        match review_templates(stack, before.clone(), after.clone(), rules, diff, session) {
+            Ok(()) => {
                 diff.unplanned.retain(|change| change.path != *path);
                 diff.paths.insert(path.clone(), ReadState::Rendered);
-            }),
-        };
-        if let Err(error) = result {
-            note_failure(path, &error, diff);
+            }
+            Err(error) => note_failure(path, &error, diff),
         }
     }
-}
-
-/// Whether one file is deleted and another is new, with at least half of their resources equal.
-fn is_move([old, deleted]: &[Value; 2], [absent, new]: &[Value; 2]) -> bool {
-    let [Some(old), Some(new)] = [old, new].map(|side| side.get("Resources")?.as_object()) else {
-        return false;
-    };
-    let equal = old.iter().filter(|(name, resource)| new.get(*name) == Some(resource)).count();
-    deleted.is_null() && absent.is_null() && 2 * equal >= old.len().max(new.len())
 }
 
 /// Names the stacks whose files change, and compares the templates that get no parameters from a file.
