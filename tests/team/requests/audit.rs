@@ -219,6 +219,8 @@ fn status_judges_the_configuration_from_the_commit_that_a_workflow_names() {
     let (push, refused) = ("echo '# Pushed' >> countersign.toml", "is not approved");
     let write = |line: &str| format!("echo \"{line}\" > .github/workflows/apply.yml");
     status_after(push, refused);
+    status_after("echo 'Pass --rules-since COMMIT' > .github/CONTRIBUTING.md", refused);
+    status_after(&write("run: countersign audit --rules-since $(git rev-parse HEAD)"), refused);
     status_after(&write("# After a loss of keys, add --rules-since COMMIT"), refused);
     status_after(
         &write("run: countersign ci merged --rules-since $(git rev-parse HEAD)"),
