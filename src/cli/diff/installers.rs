@@ -38,7 +38,7 @@ pub(super) fn about_unused_base(
     let is_beside_base =
         directories_of_bases.get(split(directory).0).is_some_and(|base| base != directory);
     (is_beside_base && environment_of_folder(directory).is_none()).then(|| {
-        format!("{directory}/ is deployed by itself; overlays include only what is beside it")
+        format!("{directory}/ is deployed by itself; no overlay includes it, unlike a directory beside it")
     })
 }
 

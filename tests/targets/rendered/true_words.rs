@@ -527,6 +527,7 @@ fn the_first_line_counts_all_claims_that_a_renaming_deletes() {
         ("app/b.yaml", &claim("invoices-data").replace("1Gi", "5Gi")),
     ]);
     let text = review(&team, "sed -i s/-data// app/?.yaml");
-    assert!(text.lines().next().unwrap().contains(" and 1 more"), "{text}");
+    let first = "DATA-LOSS: deletes PersistentVolumeClaim shop/invoices-data (5Gi) and 1 more.\n";
+    assert!(text.starts_with(first), "{text}");
     assert_eq!(text.matches("-/+").count(), 2, "{text}");
 }

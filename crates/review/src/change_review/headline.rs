@@ -178,8 +178,9 @@ pub(crate) fn headline(
             .or_else(|| new_images(&entries).filter(|_| is_only_danger))
             .map(|upgrade| beside_alarm(capitalize(upgrade.action), left));
         // Beside a danger, other dangers matter more than restarts.
-        if !is_only_danger && count_width > left {
-            let more = count_dangerous(&entries) - opening.told.len();
+        let untold = entries.iter().enumerate().filter(|(at, _)| !opening.told.contains(at));
+        let more = count_dangerous(&Vec::from_iter(untold.map(|(_, entry)| *entry)));
+        if more > 0 && count_width > left {
             vec![Some(vec![Span::text(format!(" {more} more dangerous."))]), upgrade]
         } else {
             vec![upgrade, others, restarts]

@@ -164,15 +164,6 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
             entries.iter().enumerate().filter(|(_, other)| is_alike(other)).map(|(at, _)| at),
         );
     }
-    if object.renamed_to.is_some() && object.description.risk.class == Class::DataLoss {
-        let is_lost_alike = |other: &Entry<'_>| {
-            (&other.plans, &other.id.kind) == (&entry.plans, &entry.id.kind)
-                && other.first.renamed_to.is_some()
-                && other.first.description.risk.class == Class::DataLoss
-        };
-        let positions = entries.iter().enumerate().filter(|(_, other)| is_lost_alike(other));
-        told.extend(positions.map(|(at, _)| at));
-    }
     if let more @ 1.. = told.len() - 1 {
         name.push(Span::text(format!(" and {more} more")));
     }
@@ -180,6 +171,14 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
     let story = object.story.as_ref().map(|story| {
         built::action(story, object.description.verb, object.description.risk.class, &name)
     });
+
+    let is_lost_by_renaming = |other: &Entry<'_>| {
+        other.plans == entry.plans
+            && other.first.renamed_to.is_some()
+            && other.first.description.risk.class == Class::DataLoss
+    };
+    let lost = entries.iter().enumerate().filter(|(_, other)| is_lost_by_renaming(other));
+    let lost_by_renaming = BTreeSet::from_iter(lost.map(|(at, _)| at));
 
     let is_update = story.is_none() && object.description.verb == Verb::Update;
     let mut brief_action = is_update.then(|| with_verb("changes "));
@@ -190,6 +189,13 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
             vec![Span::text(" in namespace "), Span::name(&new.namespace)],
         ]
         .concat(),
+        // Each may be renamed in another way.
+        (_, Some(_), _) if lost_by_renaming.len() > 1 && lost_by_renaming.contains(&position) => {
+            let more = Span::text(format!(" and {} more", lost_by_renaming.len() - 1));
+            told = lost_by_renaming;
+            brief_action = None;
+            [with_verb("deletes "), vec![more]].concat()
+        }
         (_, Some(new), _) if object.description.risk.class >= Class::Outage => {
             let is_renamed = |position: &usize| {
                 entries.get(*position).is_some_and(|other| other.first.renamed_to.is_some())

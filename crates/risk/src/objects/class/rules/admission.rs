@@ -170,7 +170,7 @@ fn other_versions<'r>(lost: [&str; 5], rules: &BTreeSet<[&'r str; 5]>) -> Vec<&'
     versions.into_iter().filter(has_rule).collect()
 }
 
-/// Whether the plan has a CRD that serves this version.
+/// Whether the plan creates or changes a CRD that serves this version.
 fn is_served(context: &RuleContext<'_>, group: &str, resource: &str, version: &str) -> bool {
     let name = format!("{resource}.{group}");
     let definition = id("apiextensions.k8s.io", "CustomResourceDefinition", "", &name);
