@@ -501,10 +501,7 @@ fn the_version_of_kubernetes_that_helm_assumes_is_said_to_be_assumed() {
 }
 
 fn claim(name: &str) -> String {
-    format!(
-        "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: {name}, namespace: shop}}\n\
-         spec: {{resources: {{requests: {{storage: 1Gi}}}}}}\n"
-    )
+    CLAIM.replace("uploads", name)
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::{id, list, strings, text};
+use crate::objects::object_fields::{id, is_true_at, list, strings, text};
 use crate::rules::quote;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -143,8 +143,10 @@ fn describe_loosening(context: &RuleContext<'_>, old: &Value, new: &Value) -> Op
         return Some("writes pass unchecked while its webhook is down".to_owned());
     }
     let kept = expand_rules(new);
-    for lost @ [group, version, resource, ..] in &expand_rules(old) - &kept {
-        let others = other_versions(lost, &kept);
+    let kept_versions = BTreeSet::from_iter(kept.iter().map(|[_, version, ..]| *version));
+    for [group, version, resource, verb, scope] in &expand_rules(old) - &kept {
+        let has_rule = |other: &&str| kept.contains(&[group, other, resource, verb, scope]);
+        let others = Vec::from_iter(kept_versions.iter().copied().filter(has_rule));
         let [name, version] = [resource, version].map(quote::name);
         if others.is_empty() {
             return Some(format!("a webhook loses a rule for {name}"));
@@ -162,21 +164,13 @@ fn describe_loosening(context: &RuleContext<'_>, old: &Value, new: &Value) -> Op
         .then(|| "the selectors or conditions of a webhook may match fewer writes".to_owned())
 }
 
-/// The versions for which `rules` have what `lost` is for its own version.
-fn other_versions<'r>(lost: [&str; 5], rules: &BTreeSet<[&'r str; 5]>) -> Vec<&'r str> {
-    let [group, _, resource, verb, scope] = lost;
-    let versions = BTreeSet::from_iter(rules.iter().map(|[_, version, ..]| *version));
-    let has_rule = |version: &&str| rules.contains(&[group, version, resource, verb, scope]);
-    versions.into_iter().filter(has_rule).collect()
-}
-
 /// Whether the plan creates or changes a CRD that serves this version.
 fn is_served(context: &RuleContext<'_>, group: &str, resource: &str, version: &str) -> bool {
     let name = format!("{resource}.{group}");
     let definition = id("apiextensions.k8s.io", "CustomResourceDefinition", "", &name);
     context.change_for(&definition).filter(|_| !is_builtin(group)).is_some_and(|change| {
         let mut versions = list(change.after, "/spec/versions").iter();
-        versions.any(|one| text(one, "/name") == version && one.get("served") == Some(&true.into()))
+        versions.any(|one| text(one, "/name") == version && is_true_at(one, "/served"))
     })
 }
 
