@@ -1,6 +1,7 @@
 //! Targets that Flux or Argo CD deploys. `fixtures/gitops` is the repository of every test.
 
 mod argocd;
+mod artifacts;
 mod as_helm;
 mod controller;
 mod downloads;

@@ -140,3 +140,17 @@ fn an_overlay_that_another_includes_is_a_stage_of_clusters_or_a_stated_guess() {
         assert_eq!(text.contains("Assumed"), !assumed.is_empty(), "{text}");
     }
 }
+
+#[test]
+fn a_cluster_finds_its_source_in_a_bootstrap_directory_but_in_no_other_that_it_leaves_out() {
+    for (directory, is_found) in [("bootstrap/sources", true), ("infrastructure", false)] {
+        let team = without_project(&[
+            ("clusters/prod/app.yaml", FLUX),
+            ("app/release.yaml", RELEASE),
+            (&format!("{directory}/charts.yaml"), SOURCE),
+        ]);
+        let text = review(&team, "sed -i s/1.0.0/1.1.0/ app/release.yaml");
+        assert_eq!(text.contains("Not downloaded from https://charts.example"), is_found, "{text}");
+        assert_eq!(text.contains("HelmRepository charts is not among"), !is_found, "{text}");
+    }
+}

@@ -25,8 +25,11 @@ use super::value::{Fields, digest, plain};
 /// Cluster, kind, namespace and name.
 type Key = [String; 4];
 
-/// Cluster, kind and namespace.
-type Scope = [String; 3];
+/// Cluster and kind.
+type Scope = [String; 2];
+
+/// Namespaces and names.
+type Names = BTreeSet<[String; 2]>;
 
 /// Where to find the objects that applications refer to.
 #[derive(Default)]
@@ -36,9 +39,9 @@ pub(super) struct Index {
 }
 
 impl Index {
-    fn names(&self, scope: &Scope) -> BTreeSet<String> {
+    fn names(&self, scope: &Scope) -> Names {
         let within = self.objects.keys().filter(|key| key.starts_with(scope));
-        within.map(|[.., name]| name.clone()).collect()
+        within.map(|[.., namespace, name]| [namespace.clone(), name.clone()]).collect()
     }
 }
 
@@ -60,7 +63,7 @@ pub(super) struct Context<'c> {
     /// The digest of the output in which each lookup found its object.
     answers: Mutex<Vec<(Key, Option<String>)>>,
     /// The names that each listing found.
-    listings: Mutex<Vec<(Scope, BTreeSet<String>)>>,
+    listings: Mutex<Vec<(Scope, Names)>>,
 }
 
 impl<'c> Context<'c> {
@@ -138,9 +141,9 @@ impl<'c> Context<'c> {
         all.filter(|([cluster, ..], _)| cluster == home).map(|(_, secret)| secret).collect()
     }
 
-    /// The names of the objects of a kind in the namespace of an application.
-    pub(super) fn names(&self, by: &Application, kind: &str) -> BTreeSet<String> {
-        let scope = [by.home.as_str(), kind, by.namespace()].map(str::to_owned);
+    /// The objects of a kind in the cluster of an application.
+    pub(super) fn names_in_cluster(&self, by: &Application, kind: &str) -> Names {
+        let scope = [by.home.as_str(), kind].map(str::to_owned);
         let names = &self.previous.names(&scope) | &self.current.names(&scope);
         self.listings.lock().unwrap_or_else(PoisonError::into_inner).push((scope, names.clone()));
         names

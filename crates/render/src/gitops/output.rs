@@ -15,7 +15,7 @@ use super::application::Kind;
 use super::capabilities::{apis_of, disables_chart_digests, is_lenient_flux};
 use super::engine::Engine;
 use super::failure::{Built, Failure};
-use super::flux::generated;
+use super::flux::generators::GENERATOR;
 use super::prune::is_old_argo_cd;
 use super::tree::Blob;
 use super::value::{Fields, digest};
@@ -110,7 +110,6 @@ impl Output {
             found.disables_chart_digests |= disables_chart_digests(value);
             found.has_old_argo_cd |= is_old_argo_cd(value);
             found.secret_values.extend(secret_values(value));
-            found.controls.extend(generated::artifacts(value));
             if value.text("apiVersion").is_empty() {
                 let name = [kind, value.text("metadata/name")].map(str::to_owned);
                 found.without_api_version.insert(name);
@@ -120,7 +119,8 @@ impl Output {
             {
                 found.duplicate_keys.insert([template.clone(), path.clone()]);
             }
-            let is_source = matches!(group, "source.toolkit.fluxcd.io" | "fluxcd.controlplane.io");
+            let is_source = matches!(group, "source.toolkit.fluxcd.io" | "fluxcd.controlplane.io")
+                || (group, kind) == GENERATOR;
             if is_source || Kind::of(value).is_some() || is_cluster_secret(value) {
                 found.controls.push(value.clone());
             }

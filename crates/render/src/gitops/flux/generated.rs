@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use countersign_manifest::kustomization::split;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::generators::{Artifact, NOT_COPIED, resolve_alias};
 use super::source;
 use crate::discovery::repository::ancestors_and_root;
 use crate::gitops::application::Application;
@@ -15,41 +16,21 @@ use crate::gitops::pattern::{Wildcard, fixed_part, glob};
 use crate::gitops::tree::{Blob, Files, Tree, join, locate, relative};
 use crate::gitops::value::{Fields, digest, merge, parse};
 
-/// The ExternalArtifacts that an object generates, each with its recipe as `spec`.
-pub(in crate::gitops) fn artifacts(object: &Value) -> Vec<Value> {
-    if object.group_kind() != ("source.extensions.fluxcd.io", "ArtifactGenerator") {
-        return Vec::new();
-    }
-    let artifact = |one: &Value| {
-        json!({
-            "kind": "ExternalArtifact",
-            "metadata": {"name": one.at("name"), "namespace": object.at("metadata/namespace")},
-            "spec": {"sources": object.at("spec/sources"), "copy": one.at("copy")},
-        })
-    };
-    object.list("spec/artifacts").iter().map(artifact).collect()
-}
-
-/// Follows a recipe. Its sources are in `namespace`, unless they name another.
+/// Follows the recipe of an artifact.
 pub(super) fn compose(
     context: &Context<'_>,
     by: &Application,
-    recipe: &Value,
-    namespace: &str,
+    generated: &Artifact,
     inputs: &mut Inputs,
 ) -> Built<Arc<Tree>> {
+    let recipe = generated.recipe(inputs);
     let mut artifact = Tree::default();
     for step in recipe.list("copy") {
-        let (alias, from) = step.text("from").split_once('/').unwrap_or_default();
-        let is_it = |one: &&Value| alias.strip_prefix('@') == Some(one.text("alias"));
-        let mut reference = recipe.list("sources").iter().find(is_it).cloned().unwrap_or_default();
-        if reference.text("kind") == "ExternalArtifact" || step.text("strategy") == "Extract" {
-            inputs.record(context.local, "");
-            return Err(Failure::new("its artifact is made from another, or from an archive"));
-        }
-        if !reference.has("namespace") {
-            reference.put("namespace", namespace);
-        }
+        let source = match step.text("strategy") {
+            "Extract" => Err(Failure::new(NOT_COPIED)),
+            _ => resolve_alias(&recipe, step.text("from"), &generated.home),
+        };
+        let (reference, from) = source.inspect_err(|_| inputs.record(context.local, ""))?;
         let copied = source::files(context, by, &reference, fixed_part(from), inputs)
             .and_then(|tree| select(&tree, &locate("", from)?, step, &artifact, inputs));
         for (path, mut blob) in inputs.tolerate(copied).unwrap_or_default() {

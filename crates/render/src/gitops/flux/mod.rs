@@ -1,7 +1,9 @@
 //! What Flux's source, kustomize and helm controllers do before they apply objects.
 
 mod catalog;
-pub(super) mod generated;
+mod generated;
+pub(super) mod generators;
+mod providers;
 pub(super) mod instance;
 pub(super) mod kustomization;
 pub(super) mod release;

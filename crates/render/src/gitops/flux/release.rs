@@ -134,7 +134,7 @@ fn from_template(
         inputs.chart = name.rsplit('/').next().map(str::to_owned);
         let source = context
             .lookup(by, reference, inputs)
-            .or_else(|| catalog::helm_repository(context, by, reference, inputs))
+            .or_else(|| catalog::find_source(context, by, reference, inputs))
             .ok_or_else(|| not_in_git(reference))?;
         let version = plain(spec.at("version"));
         (engine.download_chart(source.text("spec/url"), name, &version, inputs)?, String::new())

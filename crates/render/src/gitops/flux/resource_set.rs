@@ -3,30 +3,21 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use countersign_core::collect::CollectMap as _;
 use serde_json::{Value, json};
 
-use super::source::not_in_git;
+use super::providers::{Provider, adler32, providers};
 use super::{set_common_metadata, template};
 use crate::gitops::application::Application;
-use crate::gitops::argocd::clusters::selects;
 use crate::gitops::context::Context;
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::output::{Object, Output};
 use crate::gitops::pattern::fixed_part;
 use crate::gitops::tree::locate;
-use crate::gitops::value::{Fields, plain, unknown};
+use crate::gitops::value::Fields;
 
-const PROVIDER: &str = "ResourceSetInputProvider";
 /// The operator's limit.
 const MAX_PERMUTATIONS: usize = 10_000;
-
-/// The set itself or a provider, with its sets of inputs.
-struct Provider {
-    name: String,
-    inputs: Vec<Value>,
-}
 
 pub(in crate::gitops) fn build(
     context: &Context<'_>,
@@ -54,63 +45,6 @@ pub(in crate::gitops) fn build(
 /// The parts that have `resources` and `resourcesTemplate`.
 fn steps(spec: &Value) -> impl Iterator<Item = &Value> {
     [spec].into_iter().chain(spec.list("steps"))
-}
-
-/// The set itself, and then its providers by name.
-fn providers(
-    context: &Context<'_>,
-    set: &Application,
-    inputs: &mut Inputs,
-) -> Built<Vec<Provider>> {
-    let provider = |kind: &str, name: &str, mut sets: Vec<Value>| {
-        let origin = json!({
-            "apiVersion": "fluxcd.controlplane.io/v1", "kind": kind, "name": name, "namespace": set.namespace(),
-        });
-        sets.iter_mut().for_each(|values| values.put("provider", origin.clone()));
-        Provider { name: name.to_owned(), inputs: sets }
-    };
-    let mut all = vec![provider("ResourceSet", set.name(), set.spec().list("inputs").to_vec())];
-    for name in &provider_names(context, set)? {
-        let reference = json!({"kind": PROVIDER, "name": name});
-        let object =
-            context.lookup(set, &reference, inputs).ok_or_else(|| not_in_git(&reference))?;
-        if object.text("spec/type") != "Static" {
-            let reason = format!("the Flux Operator gets the inputs of {name} from a service");
-            return Err(Failure::new(reason));
-        }
-        let mut values = object.at("spec/defaultValues").clone();
-        // The operator derives it from the provider's UID.
-        values.put("id", unknown(&format!("{name}-id")));
-        all.push(provider(PROVIDER, name, vec![values]));
-    }
-    Ok(all)
-}
-
-/// The providers that `inputsFrom` names, and those in Git that it selects.
-fn provider_names(context: &Context<'_>, set: &Application) -> Built<BTreeSet<String>> {
-    let mut names = BTreeSet::new();
-    for reference in set.spec().list("inputsFrom") {
-        if !reference.text("name").is_empty() {
-            names.insert(reference.text("name").to_owned());
-            continue;
-        }
-        let mut selected = context.names(set, PROVIDER);
-        selected.retain(|name| {
-            let named = json!({"kind": PROVIDER, "name": name});
-            // Only the selected ones are inputs of the set.
-            context.lookup(set, &named, &mut Inputs::default()).is_some_and(|provider| {
-                let labels = provider.members("metadata/labels").into_iter();
-                let labels = labels.map(|(name, value)| (name.clone(), plain(value))).collect_map();
-                selects(reference.at("selector"), &labels)
-            })
-        });
-        if selected.is_empty() {
-            let reason = "the Flux Operator selects its inputs among the providers in the cluster";
-            return Err(Failure::new(reason).because("no provider in Git has those labels"));
-        }
-        names.extend(selected);
-    }
-    Ok(names)
 }
 
 /// Every combination of one set of inputs from each provider, under the providers' names.
@@ -145,17 +79,6 @@ fn permute(mut providers: Vec<Provider>, includes_empty: bool) -> Built<Vec<Valu
     Ok(with_id.collect())
 }
 
-/// The checksum of RFC 1950.
-fn adler32(text: &str) -> u32 {
-    const MODULUS: u32 = 65_521;
-    let (mut low, mut high) = (1, 0);
-    for byte in text.bytes() {
-        low = (low + u32::from(byte)) % MODULUS;
-        high = (high + low) % MODULUS;
-    }
-    (high << 16) | low
-}
-
 /// Evaluates each template for each set of inputs, or once if there is none. Of duplicates, the
 /// first one wins.
 fn generate(step: &Value, combined: &[Value]) -> Built<Vec<Value>> {
@@ -183,6 +106,7 @@ fn generate(step: &Value, combined: &[Value]) -> Built<Vec<Value>> {
 fn record_possible(context: &Context<'_>, step: &Value, inputs: &mut Inputs) {
     for resource in step.list("resources") {
         let path = match resource.text("kind") {
+            "Kustomization" if resource.text("spec/sourceRef/kind") == "ExternalArtifact" => "",
             "Kustomization" => resource.text("spec/path"),
             "HelmRelease" if resource.has("spec/chart") => resource.text("spec/chart/spec/chart"),
             "ArtifactGenerator" => "",

@@ -6,7 +6,7 @@ use countersign_manifest::kustomization::{is_within, split};
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 use serde_json::Value;
 
-use super::generated;
+use super::{catalog, generated, generators};
 use crate::discovery::repository::ancestors_and_root;
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
@@ -72,14 +72,22 @@ pub(super) fn files(
     inputs: &mut Inputs,
 ) -> Built<Arc<Tree>> {
     let (engine, kind) = (context.engine, reference.text("kind"));
-    let Some(source) = context.lookup(by, reference, inputs) else {
-        // The source that Flux is bootstrapped with is often created by hand or by its operator.
-        let is_first_source = reference.text("name") == "flux-system"
-            || by.parent == Some(0)
-            || (engine.setup.reads_more && context.is_source_of_root(by, reference));
-        if kind == "GitRepository" && is_first_source {
-            return artifact(engine, context.local, &Value::Null, inputs);
-        }
+    if kind == generators::ARTIFACT
+        && let Some(generated) = generators::find(context, by, reference)
+            .inspect_err(|_| inputs.record(context.local, ""))?
+    {
+        return generated::compose(context, by, &generated, inputs);
+    }
+    let deployed = context.lookup(by, reference, inputs);
+    // The source that Flux is bootstrapped with is often created by hand or by its operator.
+    let is_first_source = reference.text("name") == "flux-system"
+        || by.parent == Some(0)
+        || (engine.setup.reads_more && context.is_source_of_root(by, reference));
+    if deployed.is_none() && kind == "GitRepository" && is_first_source {
+        return artifact(engine, context.local, &Value::Null, inputs);
+    }
+    let Some(source) = deployed.or_else(|| catalog::find_source(context, by, reference, inputs))
+    else {
         if kind == "ExternalArtifact" || (kind == "GitRepository" && path.is_empty()) {
             // It may have any file of this repository.
             inputs.record(context.local, "");
@@ -99,9 +107,6 @@ pub(super) fn files(
                 tree = inputs.tolerate(with).unwrap_or(tree);
             }
             Ok(tree)
-        }
-        "ExternalArtifact" if spec.has("copy") => {
-            generated::compose(context, by, spec, reference.text("namespace"), inputs)
         }
         "OCIRepository" if engine.is_this_repository(url, Revision::Name("")) => {
             artifact(engine, context.local, spec, inputs)

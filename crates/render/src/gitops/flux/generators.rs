@@ -1,0 +1,194 @@
+//! Lists the ExternalArtifacts that the ArtifactGenerators of a cluster make.
+//!
+//! Source: source-watcher, `internal/controller/artifactgenerator_pathpattern.go`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use countersign_core::collect::CollectMap as _;
+use regex::Regex;
+use serde_json::{Value, json};
+
+use super::source;
+use crate::gitops::application::Application;
+use crate::gitops::context::Context;
+use crate::gitops::failure::{Built, Failure};
+use crate::gitops::inputs::Inputs;
+use crate::gitops::pattern::fixed_part;
+use crate::gitops::tree::Tree;
+use crate::gitops::value::{Fields, digest, plain};
+
+/// The API group and the kind of a generator.
+pub(in crate::gitops) const GENERATOR: (&str, &str) =
+    ("source.extensions.fluxcd.io", "ArtifactGenerator");
+pub(super) const ARTIFACT: &str = "ExternalArtifact";
+pub(super) const NOT_COPIED: &str = "its artifact is made from another, or from an archive";
+
+/// The parts of a directory's path, by the names that `pathPattern` gives them.
+type Captures = BTreeMap<String, String>;
+
+/// An entry of a generator's `artifacts`, for one of the directories that the generator finds.
+pub(super) struct Artifact {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    generator: Arc<Value>,
+    /// The namespace of the generator, and so of its sources, unless they name another.
+    pub(super) home: String,
+    position: usize,
+    captures: Captures,
+}
+
+impl Artifact {
+    fn entry(&self) -> &Value {
+        self.generator.list("spec/artifacts").get(self.position).unwrap_or(&Value::Null)
+    }
+
+    /// Its `sources`, and the steps of `copy`. Paths keep the case of the directories.
+    pub(super) fn recipe(&self, inputs: &mut Inputs) -> Value {
+        let mut steps = self.entry().list("copy").to_vec();
+        for step in &mut steps {
+            for field in ["from", "to"] {
+                step.put(field, fill_in(step.text(field), &self.captures));
+            }
+        }
+        let recipe = json!({"sources": self.generator.at("spec/sources"), "copy": steps});
+        let metadata = json!({"name": self.name, "namespace": self.namespace});
+        let object = json!({"kind": ARTIFACT, "metadata": metadata, "spec": recipe});
+        let id = format!("{ARTIFACT} {}/{}", self.namespace, self.name);
+        inputs.values.insert(id, format!("sha256:{}", digest(&object)));
+        recipe
+    }
+
+    pub(super) fn labels(&self) -> BTreeMap<String, String> {
+        let common = self.generator.members("spec/commonMetadata/labels").into_iter();
+        let common = common.map(|(name, value)| (name.clone(), plain(value)));
+        let captured = self.captures.iter().map(|(name, part)| (name.clone(), part.to_lowercase()));
+        common.chain(captured).collect_map()
+    }
+
+    /// Whether it gives the content of a file to the ResourceSets that select it.
+    pub(super) fn exports_inputs(&self) -> bool {
+        self.entry().has("inputsFrom")
+    }
+}
+
+/// The artifacts of all generators. A generator whose directories cannot be listed is a gap in `inputs`.
+pub(super) fn artifacts(
+    context: &Context<'_>,
+    by: &Application,
+    inputs: &mut Inputs,
+) -> Vec<Artifact> {
+    let mut all = Vec::new();
+    for [home, name] in context.names_in_cluster(by, GENERATOR.1) {
+        let reference = json!({"kind": GENERATOR.1, "namespace": home, "name": name});
+        let Some(generator) = context.lookup(by, &reference, inputs) else { continue };
+        let directories = find_directories(context, by, &generator, &home, inputs);
+        for captures in inputs.tolerate(directories).unwrap_or_default() {
+            for (position, entry) in generator.list("spec/artifacts").iter().enumerate() {
+                all.push(Artifact {
+                    namespace: fill_in(entry.text_or("namespace", &home), &captures).to_lowercase(),
+                    name: fill_in(entry.text("name"), &captures).to_lowercase(),
+                    generator: Arc::clone(&generator),
+                    home: home.clone(),
+                    position,
+                    captures: captures.clone(),
+                });
+            }
+        }
+    }
+    all
+}
+
+/// The artifact that `reference` names. `None` if no generator in Git makes it.
+pub(super) fn find(
+    context: &Context<'_>,
+    by: &Application,
+    reference: &Value,
+) -> Built<Option<Artifact>> {
+    let namespace = reference.text_or("namespace", by.namespace());
+    // An application reads nothing of the other generators.
+    let mut of_all = Inputs::default();
+    let found = artifacts(context, by, &mut of_all).into_iter().find(|artifact| {
+        artifact.namespace == namespace && artifact.name == reference.text("name")
+    });
+    match (found, of_all.gaps.pop_first()) {
+        (None, Some(gap)) => Err(gap),
+        (found, _) => Ok(found),
+    }
+}
+
+/// The captures of each directory that matches. A generator without a pattern runs once.
+fn find_directories(
+    context: &Context<'_>,
+    by: &Application,
+    generator: &Value,
+    home: &str,
+    inputs: &mut Inputs,
+) -> Built<Vec<Captures>> {
+    let written = generator.text("spec/pathPattern");
+    if written.is_empty() {
+        return Ok(vec![Captures::new()]);
+    }
+    let (reference, pattern) = resolve_alias(generator.at("spec"), written, home)?;
+    let tree = source::files(context, by, &reference, fixed_part(pattern), inputs)?;
+    // Each application asks, so the tree is searched only once.
+    let matches = context.engine.referenced.get_or(&format!("{} {written}", tree.id), || {
+        Some(Arc::new(json!(match_directories(&tree, pattern)?)))
+    });
+    let matches = matches.and_then(|all| serde_json::from_value(Value::clone(&all)).ok());
+    let directories: Vec<Captures> =
+        matches.ok_or_else(|| Failure::new(format!("{written} is not a valid pathPattern")))?;
+    match directories.iter().flat_map(BTreeMap::values).find(|part| !is_label_value(part)) {
+        Some(part) => Err(Failure::new(format!(
+            "the pathPattern {written} matches {part}, which is no valid value of a label"
+        ))),
+        None => Ok(directories),
+    }
+}
+
+/// Splits `@alias/path` into the reference to its source, and the path.
+pub(super) fn resolve_alias<'p>(
+    recipe: &Value,
+    written: &'p str,
+    home: &str,
+) -> Built<(Value, &'p str)> {
+    let (alias, path) = written.split_once('/').unwrap_or_default();
+    let mut sources = recipe.list("sources").iter();
+    let source = sources.find(|source| alias.strip_prefix('@') == Some(source.text("alias")));
+    let mut reference = source.cloned().unwrap_or_default();
+    if reference.text("kind") == ARTIFACT {
+        return Err(Failure::new(NOT_COPIED));
+    }
+    if !reference.has("namespace") {
+        reference.put("namespace", home);
+    }
+    Ok((reference, path))
+}
+
+/// `None` for an invalid pattern.
+fn match_directories(tree: &Tree, pattern: &str) -> Option<Vec<Captures>> {
+    let expression = regex::escape(pattern).replace(r"\{", "(?P<").replace(r"\}", ">[^/]+)");
+    let expression = Regex::new(&format!("^{expression}$")).ok()?;
+    let mut matches = Vec::new();
+    for found in tree.folders().into_iter().filter_map(|folder| expression.captures(folder)) {
+        let names = expression.capture_names().flatten();
+        let parts = names.filter_map(|name| Some((name.into(), found.name(name)?.as_str().into())));
+        matches.push(parts.collect_map());
+    }
+    Some(matches)
+}
+
+fn is_label_value(text: &str) -> bool {
+    text.len() <= 63
+        && text.starts_with(|letter: char| letter.is_ascii_alphanumeric())
+        && text.ends_with(|letter: char| letter.is_ascii_alphanumeric())
+        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+}
+
+fn fill_in(template: &str, captures: &Captures) -> String {
+    let mut text = template.to_owned();
+    for (name, part) in captures {
+        text = text.replace(&format!("{{{name}}}"), part);
+    }
+    text
+}
