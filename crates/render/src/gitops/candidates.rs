@@ -9,6 +9,7 @@ use countersign_project::environment_names::environment_in;
 use serde_json::Value;
 
 use super::application::Kind;
+use super::argocd::directory::picks_files;
 use super::engine::Engine;
 use super::failure::Built;
 use super::flux::instance::Root;
@@ -251,11 +252,8 @@ fn lie_beside_their_objects(files: &BTreeSet<String>, folder: &str, tree: &Tree)
     let mut others = tree.entries(folder).map(|(file, _)| file).filter(|file| {
         split(file).0 == folder && object::is_manifest_name(file) && !files.contains(*file)
     });
-    let picks_files = |file: &String| {
-        let mut sources = sources_of_own_folder(file, tree).into_iter();
-        sources.any(|source| source.has("directory/include") || source.has("directory/exclude"))
-    };
-    others.next().is_some() && files.iter().any(picks_files)
+    let mut sources = files.iter().flat_map(|file| sources_of_own_folder(file, tree));
+    others.next().is_some() && sources.any(|source| picks_files(&source))
 }
 
 fn deploys_own_folder(file: &str, tree: &Tree) -> bool {

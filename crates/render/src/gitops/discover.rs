@@ -231,8 +231,7 @@ impl Context<'_> {
         let path = one.spec().text_or("path", one.spec().text("source/path"));
         matches!(one.kind, Kind::Kustomization | Kind::Application)
             && locate("", path.trim_start_matches('/')) == Ok(self.folder())
-            && !one.spec().has("source/directory/include")
-            && !one.spec().has("source/directory/exclude")
+            && !argocd::directory::picks_files(one.spec().at("source"))
             && one.destination == one.home
     }
 

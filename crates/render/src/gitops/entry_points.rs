@@ -13,6 +13,7 @@ use countersign_project::git::ObjectId;
 
 use super::RenderError;
 use super::application::Kind;
+use super::argocd::directory::picks_files;
 use super::cache::Memo;
 use super::candidates::Candidate;
 use super::discover::{Deployment, EntryPoint, Node};
@@ -190,9 +191,8 @@ impl Deployment {
     /// too, the files that it leaves out may be other roots.
     fn filtered_folder(&self, node: &Node) -> Option<String> {
         let source = node.application.spec().at("source");
-        let picks_files = source.at("directory/recurse") == true
-            && (source.has("directory/include") || source.has("directory/exclude"));
-        let folder = locate("", source.text("path")).ok().filter(|_| picks_files)?;
+        let is_filtered = source.is_true("directory/recurse") && picks_files(source);
+        let folder = locate("", source.text("path")).ok().filter(|_| is_filtered)?;
         let is_own = node.output.is_some() && node.inputs.downloads.is_empty();
         let root = self.nodes.first()?;
         let has_root = root.inputs.paths.iter().any(|path| is_within(path, &folder));

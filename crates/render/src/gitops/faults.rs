@@ -275,14 +275,15 @@ impl Engine {
             if !self.setup.reads_more || certain_refusals(after).next().is_some() {
                 continue;
             }
-            if let Some(kinds) = self.kinds_behind_apis(new).filter(|kinds| !kinds.is_empty()) {
+            // A release that does not render is reported as that.
+            let kinds = self.kinds_behind_apis(new).unwrap_or_default();
+            if !kinds.is_empty() {
                 let message = format!(
                     "the chart also makes {} if the cluster has that API, and those objects are not compared; a project can list the API in `helm.api-versions`",
                     kinds.join(", ")
                 );
                 found.insert((PlanWarningCause::ChartLookup, message));
             }
-            // A release that does not render is reported as that.
             let ignored = self.ignored_values(old, new, shared).unwrap_or_default();
             found.extend(
                 ignored

@@ -14,6 +14,11 @@ use crate::gitops::pattern::{Wildcard, glob};
 use crate::gitops::tree::{Blob, Files, relative};
 use crate::gitops::value::Fields;
 
+/// Whether a source takes only some files of its directory, by their names.
+pub(in crate::gitops) fn picks_files(source: &Value) -> bool {
+    source.has("directory/include") || source.has("directory/exclude")
+}
+
 pub(in crate::gitops) fn build(
     engine: &Engine,
     Place { tree, folder }: Place<'_>,

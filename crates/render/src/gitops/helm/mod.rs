@@ -10,6 +10,7 @@ mod value_names;
 mod values_schema;
 mod varying;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
@@ -28,7 +29,7 @@ use super::engine::Engine;
 use super::failure::{Blame, Built, Failure};
 use super::git_crypt;
 use super::inputs::Inputs;
-use super::output::{Output, parse_documents};
+use super::output::{Object, Output, parse_documents};
 use super::program::{Invocation, Tool};
 use super::tree::{Blob, Files};
 use super::value::{Fields, digest};
@@ -158,6 +159,11 @@ pub(crate) fn is_test(object: &Value) -> bool {
         && object.annotation("argocd.argoproj.io/hook").is_empty()
 }
 
+fn kinds_of(objects: &[Object]) -> BTreeSet<String> {
+    let deployed = objects.iter().filter(|object| !is_test(&object.value));
+    deployed.map(|object| object.value.text("kind").to_owned()).collect()
+}
+
 impl Engine {
     /// A release in a cluster with the configured capabilities.
     pub(super) fn release(&self, name: &str, namespace: &str, cluster: &HelmOptions) -> Release {
@@ -204,16 +210,27 @@ impl Engine {
     }
 
     /// The further kinds that a release has if the cluster has the custom APIs that its chart asks for.
-    /// `None` if it asks for none, or does not render then.
-    pub(super) fn kinds_behind_apis(&self, of: &ChartRelease) -> Option<Vec<String>> {
-        let mut with_apis = of.release.invocation(&of.chart);
-        self.load(with_apis.files.values()).ok()?;
-        if !probe::assume_custom_apis(&mut with_apis.files) {
-            return None;
+    pub(super) fn kinds_behind_apis(&self, of: &ChartRelease) -> Built<Vec<String>> {
+        let ChartRelease { chart, release } = of;
+        let with_apis =
+            self.cached(&self.entry(&digest(&(&chart.digest, release)), "kinds"), || {
+                let mut invocation = release.invocation(chart);
+                self.load(invocation.files.values())?;
+                if !probe::assume_custom_apis(&mut invocation.files) {
+                    return Ok(BTreeSet::new());
+                }
+                match self.invoke(&invocation, "UTC") {
+                    Ok(printed) => Ok(kinds_of(&parse_documents("the output of Helm", &printed)?)),
+                    // Those objects may need values that nobody has had a reason to set.
+                    Err(error) if error.is_refusal() => Ok(BTreeSet::new()),
+                    Err(error) => Err(self.failure_of(Tool::Helm, error)),
+                }
+            })?;
+        if with_apis.is_empty() {
+            return Ok(Vec::new());
         }
-        let kinds = |invocation| Some(probe::kinds_in(&self.invoke(&invocation, "UTC").ok()?));
-        let (all, known) = (kinds(with_apis)?, kinds(of.release.invocation(&of.chart))?);
-        Some(all.difference(&known).cloned().collect())
+        let rendered = self.template(chart, release)?;
+        Ok(with_apis.difference(&kinds_of(&self.objects(&rendered)?)).cloned().collect())
     }
 
     /// Whether a chart fails with the name of an API that it asks for. The cluster may have what Git does not.

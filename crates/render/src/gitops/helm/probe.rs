@@ -2,15 +2,12 @@
 //! `.Release.Revision`. Many charts have them in branches that are not taken, so a copy in which they
 //! fail is rendered. Another copy finds every custom API that it asks for.
 
-use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
 use regex::Regex;
 
 use crate::gitops::RenderError;
-use crate::gitops::output::parse_documents;
 use crate::gitops::tree::{Blob, Files};
-use crate::gitops::value::Fields;
 
 /// Starts the message with which the copy fails.
 const MARK: &str = "countersign-probe:";
@@ -36,12 +33,6 @@ pub(in crate::gitops) fn assume_custom_apis(files: &mut Files) -> bool {
         }
     }
     is_changed
-}
-
-/// The kinds in the output of Helm; none if it does not parse.
-pub(in crate::gitops) fn kinds_in(printed: &[u8]) -> BTreeSet<String> {
-    let objects = parse_documents("the output of Helm", printed).unwrap_or_default();
-    objects.iter().map(|object| object.value.text("kind").to_owned()).collect()
 }
 
 /// Turns loaded files into the copy whose lookups fail. Returns false if the chart has neither.
