@@ -3,6 +3,7 @@
 mod followed_branches;
 mod history;
 mod installers;
+mod moved_targets;
 mod removed_targets;
 mod report;
 mod targets;

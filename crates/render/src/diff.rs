@@ -210,7 +210,8 @@ impl Builds {
         folder: &FolderTarget,
         change: &Change<'_>,
     ) -> Result<Option<BuildDiff>, RenderError> {
-        let old_sources = engine.collect(&folder.job, change.before)?;
+        let old_folder = &folder.before_change();
+        let old_sources = engine.collect(&old_folder.job, change.before)?;
         let new_sources = engine.collect(&folder.job, change.after)?;
         let mut reads = old_sources.reads.clone();
         reads.extend(new_sources.reads.paths().cloned());
@@ -218,7 +219,7 @@ impl Builds {
             return Ok(None);
         }
         let mut diff = BuildDiff::of_builds(
-            || self.build_folder(engine, folder, &old_sources),
+            || self.build_folder(engine, old_folder, &old_sources),
             || self.build_folder(engine, folder, &new_sources),
             reads,
             new_sources.new_faults(&old_sources),
@@ -228,7 +229,7 @@ impl Builds {
             diff.reads.extend(old_sources.nearby().chain(new_sources.nearby()).cloned());
             let old = before_builds.then_some(diff.before);
             let new = after_builds.then_some(diff.after);
-            let old = self.or_available_part(old, engine, folder, &old_sources)?;
+            let old = self.or_available_part(old, engine, old_folder, &old_sources)?;
             // A download that the change adds may be a patch that deletes objects. So the objects of
             // a build that worked count as deleted, until the new side builds as a whole.
             let new = if before_builds {

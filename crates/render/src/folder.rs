@@ -7,7 +7,7 @@ use countersign_core::document::ids::{Label, ResourceId};
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::document::tracking::{HookPhase, Release, ReleaseAction};
 use countersign_manifest::object;
-use countersign_project::config::{Config, KubernetesTarget, RenderSettings};
+use countersign_project::config::{Config, KubernetesTarget, RenderSettings, TargetPath};
 use countersign_project::git::ObjectId;
 
 use crate::gitops::{Engine, FolderJob, FolderSources, has_varying_value};
@@ -15,7 +15,7 @@ use crate::release::SecretPlaces;
 use crate::{Chart, Manifests, MissingSettings, RenderError, objects};
 
 /// A target with `render = "kustomize"` or `"helm"`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct FolderTarget {
     pub(super) name: Label,
     pub(super) job: FolderJob,
@@ -23,6 +23,8 @@ pub(super) struct FolderTarget {
     release_secrets: Option<SecretPlaces>,
     /// The target, if it is a cluster.
     cluster: Option<KubernetesTarget>,
+    /// The job before a change that moves the directory.
+    former_job: Option<FolderJob>,
 }
 
 impl FolderTarget {
@@ -37,9 +39,12 @@ impl FolderTarget {
         let target = config.target(environment, name).map_err(|_| not_built())?;
         let RenderSettings { renderer, folder, helm, namespace } =
             target.render_settings().ok_or_else(not_built)?;
+        let from_root = |path: &TargetPath| {
+            format!("{prefix}{}", path.prefix()).trim_end_matches('/').to_owned()
+        };
         let job = FolderJob {
             renderer,
-            folder: format!("{prefix}{}", folder.prefix()).trim_end_matches('/').to_owned(),
+            folder: from_root(folder),
             release: helm.release.clone().unwrap_or_else(|| name.to_string()),
             namespace: namespace.map_or_else(|| "default".to_owned(), ToString::to_string),
             helm: helm.clone(),
@@ -49,7 +54,20 @@ impl FolderTarget {
             hides_secrets: config.sign_sources,
         };
         let release_secrets = target.is_release().then(|| secret_places(config, name));
-        Ok(Self { name: name.clone(), job, release_secrets, cluster: target.as_cluster().cloned() })
+        let moved_from = target.as_directory().and_then(|directory| directory.moved_from.as_ref());
+        let former_job = moved_from.map(|old| FolderJob {
+            folder: from_root(&old.path),
+            helm: old.helm.clone(),
+            ..job.clone()
+        });
+        let cluster = target.as_cluster().cloned();
+        Ok(Self { name: name.clone(), job, release_secrets, cluster, former_job })
+    }
+
+    /// The target on the old side of a change.
+    pub(super) fn before_change(&self) -> Self {
+        let job = self.former_job.as_ref().unwrap_or(&self.job).clone();
+        Self { job, ..self.clone() }
     }
 
     pub(super) fn build(

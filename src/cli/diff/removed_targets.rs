@@ -16,6 +16,7 @@ use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::RepositoryFiles;
 use countersign_setup::targets::init::root_modules::is_module_file;
 
+use super::moved_targets;
 use super::targets::{Side, retain_targets};
 
 /// The changed files that may have had a target, and have none after the change.
@@ -86,6 +87,7 @@ pub(super) fn add(
         None => !is_split_up(target, &after.files),
     });
     drop_moved_entry_points(&mut after.config, &mut old_targets, differences, &moves);
+    moved_targets::join(&mut after.config, &mut old_targets, differences);
     add_removed_targets(&mut after.config, old_targets, &orphans);
 }
 

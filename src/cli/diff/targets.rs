@@ -26,7 +26,7 @@ use countersign_setup::targets::init::root_modules::is_module_file;
 use serde_json::json;
 
 use super::followed_branches::{self, Edits};
-use super::{installers, removed_targets};
+use super::{installers, moved_targets, removed_targets};
 
 /// The targets of one side of a change.
 pub(super) struct Side {
@@ -99,6 +99,7 @@ impl Discovered {
                     &plan.effect,
                     &self.files,
                 ));
+                diff.assumptions.extend(moved_targets::assumption(directory));
                 if directory.render == Some(Renderer::Helm) {
                     lone_charts.insert(directory.path.prefix());
                 } else if directory.render == Some(Renderer::Kustomize) {

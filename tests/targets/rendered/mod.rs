@@ -20,6 +20,7 @@ mod hidden_values;
 mod hooks;
 mod leftovers;
 mod mistakes;
+mod moved_targets;
 mod new_entry_points;
 mod nothing_invented;
 mod one_planner;

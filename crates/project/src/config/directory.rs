@@ -55,6 +55,9 @@ pub struct DirectoryTarget {
     /// Policy folders, which never belong to a target.
     #[serde(skip)]
     pub(super) policies: Vec<TargetPath>,
+    /// The overlay or chart before a change that moves its directory. Only `diff` without a project sets it.
+    #[serde(skip)]
+    pub moved_from: Option<Box<Self>>,
 }
 
 impl DirectoryTarget {
@@ -76,6 +79,7 @@ impl DirectoryTarget {
             after: Vec::new(),
             ledger: None,
             policies: Vec::new(),
+            moved_from: None,
         }
     }
 
