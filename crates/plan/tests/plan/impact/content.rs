@@ -187,7 +187,7 @@ fn settings_that_decide_access_or_addresses_are_read() {
     let renamed = Trial::shop()
         .live("/ConfigMap/shop/flags", "/data", json!({"DB_HOST": "db"}))
         .update("/ConfigMap/shop/flags", "/data", json!({"HOST": "db"}));
-    table.says(&renamed, "O~", "Deployment web loses the variable DB_HOST");
+    table.says(&renamed, "R~", "Deployment web loses the variable DB_HOST");
     table.end();
 }
 

@@ -109,6 +109,8 @@ fn an_ingress_may_go_once_a_route_serves_all_its_requests() {
     let edited = |field: &str, value: Value| with(route.clone(), field, value);
     for (route, is_outage) in [
         (route.clone(), false),
+        (edited("/spec/hostnames", json!(["*.example"])), false),
+        (edited("/spec/hostnames", json!([])), true),
         (edited("/spec/hostnames", json!(["other.example"])), true),
         (edited("/spec/rules", json!([{"backendRefs": [{"name": "other"}]}])), true),
         (edited("/spec/rules/0/matches", json!([{"path": {"value": "/api"}}])), true),

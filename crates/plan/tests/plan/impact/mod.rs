@@ -6,6 +6,7 @@ mod application_sources;
 mod cloud_alarms;
 mod cilium;
 mod content;
+mod departed_users;
 mod differences;
 mod entrances;
 mod evidence;

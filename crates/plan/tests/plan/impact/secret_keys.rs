@@ -69,7 +69,17 @@ fn the_first_reader_of_a_secret_misses_no_old_key() {
         json!({"team": "login"}),
     );
     table.row("no reader", &labelled, "O~", ".");
-    table.row("old reader", &rename_key(folder([writer]).live(WEB, at, reads)), "O~", ".");
+    let old_reader = folder([writer]).live(WEB, at, reads);
+    let other_value = old_reader.clone().update(
+        "external-secrets.io/ExternalSecret/shop/login",
+        "/spec/target/template/data",
+        json!({"CLIENT_ID": "b"}),
+    );
+    table.row("old reader, another value", &other_value, "O~", ".");
+    signed_row(&mut table, "old reader, same value", &rename_key(old_reader.clone()), "R~", ".");
+    let volumes = json!([{"name": "login", "secret": {"secretName": "login"}}]);
+    let mounted = old_reader.live(WEB, "/spec/template/spec/volumes", volumes);
+    table.row("old reader of files", &rename_key(mounted), "O~", ".");
     table.end();
 }
 

@@ -9,6 +9,7 @@ pub(super) mod network_policies;
 pub(super) mod renamed_access;
 pub(super) mod routes;
 pub(super) mod successors;
+pub(super) mod variable_hosts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;

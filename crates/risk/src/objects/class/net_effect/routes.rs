@@ -54,6 +54,10 @@ impl Entrance {
         format!("{}{rest}", quote::name(&format!("{}{start}", self.host)))
     }
 
+    pub(super) fn with_host(self, host: String) -> Self {
+        Self { host, ..self }
+    }
+
     /// The entrances that can get these requests, the most specific first.
     fn fallbacks(&self) -> impl Iterator<Item = Self> {
         let mut paths = vec![(self.path.as_str(), self.is_prefix), (&self.path, true)];
@@ -90,6 +94,13 @@ pub(in crate::objects::class) struct Destination {
     treatment: String,
 }
 
+impl Destination {
+    /// `namespace/name`, without the port. `None` for a redirection.
+    pub(in crate::objects::class) fn service(&self) -> Option<&str> {
+        Some(self.backend.rsplit_once(':')?.0)
+    }
+}
+
 /// For each entrance its destinations, and whether they get traffic.
 #[derive(Default)]
 pub(in crate::objects::class) struct RoutingTable(
@@ -113,6 +124,27 @@ impl RoutingTable {
     ) -> bool {
         self.route(entrance).is_some_and(|own| {
             destinations.iter().all(|(one, is_live)| !is_live || own.get(one) == Some(&true))
+        })
+    }
+
+    /// Whether the requests of an entrance reach the same Services, and only those, at one of its Gateways.
+    fn serves_through_any_gateway(
+        &self,
+        entrance: &Entrance,
+        destinations: &BTreeMap<Destination, bool>,
+    ) -> bool {
+        // Only an Ingress can call a port by its name, so ports are not compared.
+        let services = |destinations: &BTreeMap<Destination, bool>| -> BTreeSet<String> {
+            let live = destinations.iter().filter(|(_, is_live)| **is_live);
+            live.filter_map(|(destination, _)| destination.service().map(str::to_owned)).collect()
+        };
+        // A route without hosts gets those of its listeners, which may be any.
+        let mut attached =
+            self.0.keys().filter(|own| !own.parent.is_empty() && !own.host.is_empty());
+        attached.any(|Entrance { parent, listener, .. }| {
+            let (parent, listener) = (parent.clone(), listener.clone());
+            let found = self.route(&Entrance { parent, listener, ..entrance.clone() });
+            found.is_some_and(|own| services(own) == services(destinations))
         })
     }
 
@@ -226,6 +258,25 @@ impl Routes {
         }
         table
     }
+}
+
+/// For each host and path of an Ingress, the position of an HTTPRoute that sends those requests to the same
+/// Service, and nowhere else. `None` if a part of the Ingress has no such route.
+pub(in crate::objects) fn parallel_routes(
+    ingress: &Value,
+    routes: &[&Value],
+    namespace: &str,
+) -> Option<Vec<usize>> {
+    let tables = Vec::from_iter(routes.iter().map(|route| gateway_route_table(route, namespace)));
+    let old = Routes::default().ingress_table(ingress, namespace, Side::Before);
+    let of_entrance = |(entrance, destinations): (&Entrance, &BTreeMap<Destination, bool>)| {
+        tables.iter().position(|table| {
+            table
+                .as_ref()
+                .is_some_and(|table| table.serves_through_any_gateway(entrance, destinations))
+        })
+    };
+    old.0.iter().map(of_entrance).collect()
 }
 
 /// Only the first end stops at a slash, as a prefix does. The others equal a prefix only in the root.

@@ -1,7 +1,7 @@
 //! Rules for the alerts of a PrometheusRule. A name does not identify one: a warning and a critical alert
 //! often share it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
@@ -17,6 +17,8 @@ struct Alert<'v> {
     name: &'v str,
     /// When it fires, and with which labels.
     condition: String,
+    /// The metrics that it watches.
+    metrics: BTreeSet<&'v str>,
 }
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -32,10 +34,18 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         return;
     }
     drop_pairs(&mut old, &mut new, |alert| alert.condition.clone());
+    let is_only_renamed = old.is_empty();
+    // The same edit under the old name raises no alarm either.
+    new.retain(|alert| !alert.metrics.is_empty());
+    drop_pairs(&mut old, &mut new, |alert| alert.metrics.clone());
     if let Some(lost) = old.first() {
         out.loosens(RULE, format!("loses an alert named {}", quote::name(lost.name)));
     } else {
-        let says = "renames an alert; routes and silences that match its old name no longer do";
+        let says = if is_only_renamed {
+            "renames an alert; routes and silences that match its old name no longer do"
+        } else {
+            "replaces an alert with another on the same metrics; routes and silences that match its old name no longer do"
+        };
         out.add(MUTATING, POSSIBLE, RULE, says);
         out.leave_to_people();
     }
@@ -47,10 +57,44 @@ fn alerts(object: &Value) -> Vec<Alert<'_>> {
         for rule in list(group, "/rules").iter().filter(|rule| !text(rule, "/alert").is_empty()) {
             let condition =
                 json!([group.get("labels"), rule.get("expr"), rule.get("for"), rule.get("labels")]);
-            found.push(Alert { name: text(rule, "/alert"), condition: condition.to_string() });
+            found.push(Alert {
+                name: text(rule, "/alert"),
+                condition: condition.to_string(),
+                metrics: metrics_in(text(rule, "/expr")),
+            });
         }
     }
     found
+}
+
+/// The names in an expression of PromQL, without its functions, keywords and labels.
+fn metrics_in(expression: &str) -> BTreeSet<&str> {
+    const BEFORE_LABELS: [&str; 6] =
+        ["by", "group_left", "group_right", "ignoring", "on", "without"];
+    const OPERATORS: [&str; 5] = ["and", "bool", "offset", "or", "unless"];
+    let is_in_name = |letter: char| letter.is_ascii_alphanumeric() || "_:".contains(letter);
+    let mut metrics = BTreeSet::new();
+    let mut rest = expression;
+    while let Some(first) = rest.chars().next() {
+        let length = rest.find(|letter| !is_in_name(letter)).unwrap_or(rest.len());
+        let (word, behind) = rest.split_at(length.max(first.len_utf8()));
+        let is_call = behind.trim_start().starts_with('(');
+        let end_of_group = match first {
+            '{' => Some('}'),
+            '[' => Some(']'),
+            '"' => Some('"'),
+            _ => (is_call && BEFORE_LABELS.contains(&word)).then_some(')'),
+        };
+        // An aggregation may have its labels first, as in `sum by (job) (up)`.
+        let next_word = behind.trim_start().split(|letter| !is_in_name(letter)).next();
+        let is_aggregation = matches!(next_word, Some("by" | "without"));
+        if first.is_ascii_alphabetic() && !is_call && !is_aggregation && !OPERATORS.contains(&word)
+        {
+            metrics.insert(word);
+        }
+        rest = end_of_group.and_then(|end| behind.split_once(end)).map_or(behind, |(_, rest)| rest);
+    }
+    metrics
 }
 
 /// Takes each old alert out together with one new alert that has the same key.

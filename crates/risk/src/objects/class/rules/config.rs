@@ -92,8 +92,8 @@ fn gets_first_values(context: &RuleContext<'_>) -> bool {
     gets_values && !has_own_rules && old_values.all(is_empty) && !context.differs("/immutable")
 }
 
-/// Pods that take all keys as variables start without a removed one. If its value moves to another
-/// key, it is still needed, and only a new version of the program can know the new name.
+/// Pods that take all keys as variables start without a removed one. Only the program knows whether it
+/// reads that name, so this is no alarm. If the value moves to another key it is still needed, and people sign.
 fn check_variables(context: &RuleContext<'_>, out: &mut Findings) {
     let Some(reader) = context.incoming(edge_types::VARIABLES).next() else { return };
     let values =
@@ -111,14 +111,12 @@ fn check_variables(context: &RuleContext<'_>, out: &mut Findings) {
         .iter()
         .find(|key| old.get(**key).is_some_and(|value| added.contains(&value.as_str())));
     let Some(key) = renamed.or(removed.first()) else { return };
-    let class = if renamed.is_some() && context.change_for(&reader.from).is_none() {
-        OUTAGE
-    } else {
-        DISRUPTIVE
-    };
+    if renamed.is_some() {
+        out.leave_to_people();
+    }
     let user = quote::object(&reader.from);
     let says = format!("{user} loses the variable {} at its next start", quote::name(key));
-    out.add(class, POSSIBLE, "config.variable-removed", says);
+    out.add(DISRUPTIVE, POSSIBLE, "config.variable-removed", says);
 }
 
 /// Classifies the deletion of a Secret by its type and owner.

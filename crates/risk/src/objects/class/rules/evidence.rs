@@ -38,6 +38,9 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
             | Evidence::AlreadyHeld
             | Evidence::MonitorGone
             | Evidence::ParallelRoute
+            | Evidence::NamesUnused
+            | Evidence::PortsUnused
+            | Evidence::KeysRenamed
     );
     // These are also found for changes that raised no alarm.
     let averts_alarm = (evidence == Evidence::GeneratedDenial && out.has("policy.first"))
@@ -72,7 +75,14 @@ pub(super) fn is_in_new_namespace(context: &RuleContext<'_>) -> bool {
 
 /// Whether the folder has this evidence about the change.
 pub(super) fn is_shown(context: &RuleContext<'_>, evidence: Evidence) -> bool {
-    context.outgoing(edge_types::EVIDENCE).any(|edge| Evidence::from_edge(edge) == Some(evidence))
+    sentence(context, evidence).is_some()
+}
+
+/// What this evidence says about the change, if the folder has it.
+pub(super) fn sentence(context: &RuleContext<'_>, evidence: Evidence) -> Option<String> {
+    let mut edges = context.outgoing(edge_types::EVIDENCE);
+    let edge = edges.find(|edge| Evidence::from_edge(edge) == Some(evidence))?;
+    Some(describe(evidence, &quote::object(&edge.to)))
 }
 
 /// The rules whose doubt the evidence settles. All other findings stand.
@@ -120,7 +130,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "traffic.way-gone",
         ],
         Evidence::ListenersKept | Evidence::ParentFound => &["traffic.way-gone"],
-        Evidence::KeysUnread => &[
+        Evidence::KeysUnread | Evidence::KeysRenamed => &[
             "external-secrets.key-removed",
             "external-secrets.template-key-removed",
             "other-operators.sealed-key-removed",
@@ -168,6 +178,9 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
         Evidence::AlreadyHeld => &[],
         Evidence::MonitorGone => &["service.deleted"],
         Evidence::ParallelRoute => &["ingress.delete"],
+        Evidence::NamesUnused => &["cert-manager.name-removed"],
+        // The rule for ports asks for it, because its other findings stand.
+        Evidence::PortsUnused => &[],
         Evidence::PublicIssuer => {
             &["cert-manager.issuer-changed", "cert-manager.issuer-kind-changed"]
         }
@@ -195,6 +208,8 @@ fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
                 | Evidence::ParentFound
                 | Evidence::MonitorGone
                 | Evidence::ParallelRoute
+                | Evidence::NamesUnused
+                | Evidence::KeysRenamed
         )
     {
         DISRUPTIVE
@@ -230,6 +245,15 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
         }
         Evidence::ParallelRoute => {
             format!("routes such as {witness} serve its hosts too; whether DNS points at their Gateway was not examined")
+        }
+        Evidence::NamesUnused => {
+            format!("loses only names that {witness} and all other objects here stop using; clients elsewhere were not examined")
+        }
+        Evidence::PortsUnused => {
+            format!("loses only ports that {witness} and all other objects here stop using; clients elsewhere were not examined")
+        }
+        Evidence::KeysRenamed => {
+            format!("{witness} gets the same values under other variables at its next start")
         }
         Evidence::TargetGone => format!("{witness} is deleted with it"),
         Evidence::KeysUnread => {

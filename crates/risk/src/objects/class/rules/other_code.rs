@@ -145,15 +145,7 @@ fn is_plain_setting(argument: &str) -> bool {
     let is_count_or_switch = (NAMES.contains(&name) || LAST_WORDS.contains(&last_word))
         && (number.parse::<u64>().is_ok() || value.parse::<bool>().is_ok());
     name.chars().all(|letter| letter.is_ascii_alphanumeric() || separators.contains(&letter))
-        && (is_count_or_switch || (name == "alert-filter-regexp" && is_list_of_names(value)))
-}
-
-/// Whether a regular expression is like `^(Watchdog|TargetDown)$`, which no shell would run.
-fn is_list_of_names(pattern: &str) -> bool {
-    let names = pattern.strip_prefix("^(").and_then(|rest| rest.strip_suffix(")$"));
-    names.is_some_and(|names| {
-        names.chars().all(|c| c.is_ascii_alphanumeric() || "|-_.*".contains(c))
-    })
+        && is_count_or_switch
 }
 
 /// `--version=` for `--version=v1.2.3`, and `team/engine:` for `team/engine:v1.2.3`. Those are no more of a
@@ -184,8 +176,6 @@ mod tests {
             ("--workers=4", true),
             ("--log.timeout=30s", true),
             ("--debug=true", true),
-            ("--alert-filter-regexp=^(Watchdog|Kube.*)$", true),
-            ("--alert-filter-regexp=^($(id))$", false),
             ("--wipe-device-regexp=^(.*)$", false),
             ("--plugin=/tmp/a", false),
             ("--a;b-workers=1", false),

@@ -13,6 +13,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::routes::{
     Destination, Entrance, RoutingTable, ingress_class, is_route,
 };
+use crate::objects::class::net_effect::variable_hosts;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::Side;
 use crate::objects::object_fields::{id, list, members, text};
@@ -71,10 +72,16 @@ fn check_update(context: &RuleContext<'_>, out: &mut Findings) {
         return;
     }
     let routes = context.plan().routes();
-    let [Some(before), Some(after)] = Side::BOTH.map(|side| routes.table(context.case, side))
+    let [Some(before), Some(mut after)] = Side::BOTH.map(|side| routes.table(context.case, side))
     else {
         return out.add(OUTAGE, UNKNOWN, WAY_GONE, "has too many matches to compare");
     };
+    if variable_hosts::align(&before, &mut after) {
+        let says = "may get another host: that depends on a variable whose value is not in Git";
+        out.add(DISRUPTIVE, UNKNOWN, "unknown.host", says);
+        out.mark_unexamined();
+        out.leave_to_people();
+    }
     let [earlier, remaining] = Side::BOTH.map(|side| routes.shared(context.case, side));
     let is_lost = |(entrance, all): &(&Entrance, &BTreeMap<Destination, bool>)| {
         // The API server refuses such a host, which an empty variable leaves behind.
@@ -241,8 +248,7 @@ fn describe_move(
 
 /// Each as `namespace/name`, without its port.
 fn backends(table: &RoutingTable) -> impl Iterator<Item = &str> {
-    let destinations = table.0.values().flat_map(BTreeMap::keys);
-    destinations.filter_map(|destination| Some(destination.backend.rsplit_once(':')?.0))
+    table.0.values().flat_map(BTreeMap::keys).filter_map(Destination::service)
 }
 
 fn filters(route: &Value) -> Vec<&Value> {

@@ -6,9 +6,10 @@ use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::json::walk;
 use serde_json::Value;
 
+use super::evidence;
 use crate::objects::class::aliases::{DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::facts::{Side, edge_types};
+use crate::objects::facts::{Evidence, Side, edge_types};
 use crate::objects::object_fields::{list, number, protocol, target_port, text};
 use crate::rules::quote;
 
@@ -32,7 +33,13 @@ pub(super) fn check(context: &RuleContext<'_>, out: &mut Findings) {
             } else {
                 format!(" over {}", quote::name(protocol))
             };
-            out.add(OUTAGE, POSSIBLE, RULE, format!("clients no longer reach port {port}{over}"));
+            match evidence::sentence(context, Evidence::PortsUnused) {
+                Some(says) => out.add(DISRUPTIVE, POSSIBLE, RULE, says),
+                None => {
+                    let says = format!("clients no longer reach port {port}{over}");
+                    out.add(OUTAGE, POSSIBLE, RULE, says);
+                }
+            }
             continue;
         };
         check_target(context, port, [old, new], out);

@@ -6,17 +6,17 @@
 
 mod absent_accounts;
 mod admissions;
+mod certificates;
 mod generated_policies;
 mod guards;
 mod held_rights;
-mod issuers;
 mod listeners;
 mod lost_targets;
 mod middlewares;
-mod monitored_services;
 mod own_roles;
 mod parallel_routes;
 mod restrictions;
+mod service_users;
 mod unnamed;
 mod unread_keys;
 
@@ -96,10 +96,16 @@ pub(crate) enum Evidence {
     MonitorGone,
     /// Unchanged HTTPRoutes send the hosts of a deleted Ingress to the same Services.
     ParallelRoute,
+    /// The names that a certificate loses had users, and have none left.
+    NamesUnused,
+    /// The ports that a Service loses had users, and have none left.
+    PortsUnused,
+    /// The keys that a Secret loses get other names, and its readers take all keys as variables.
+    KeysRenamed,
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 29] = [
+    const NAMES: [(Self, &'static str); 32] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
@@ -129,6 +135,9 @@ impl Evidence {
         (Self::AlreadyHeld, "already-held"),
         (Self::MonitorGone, "monitor-gone"),
         (Self::ParallelRoute, "parallel-route"),
+        (Self::NamesUnused, "names-unused"),
+        (Self::PortsUnused, "ports-unused"),
+        (Self::KeysRenamed, "keys-renamed"),
     ];
 
     /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
@@ -149,7 +158,7 @@ impl Evidence {
 pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> {
     let mut edges = unnamed::deletions(graph, cases);
     edges.extend(held_rights::evidence(graph, cases));
-    edges.extend(monitored_services::evidence(graph, cases));
+    edges.extend(service_users::of_deletions(graph, cases));
     for change in cases.iter().filter(|change| !change.actions.is_empty()) {
         edges.extend(restrictions::only_new_pods(graph, change));
         edges.extend(restrictions::new_namespace(graph, change));
@@ -166,7 +175,9 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
         edges.extend(guards::of_pods(graph, change));
         if !change.before.is_null() && !change.after.is_null() {
             edges.extend(guards::of_routes(graph, change));
-            edges.extend(issuers::evidence(graph, change));
+            edges.extend(certificates::public_issuer(graph, change));
+            edges.extend(certificates::unused_names(graph, change));
+            edges.extend(service_users::of_lost_ports(graph, change));
             edges.extend(middlewares::evidence(graph, change));
             edges.extend(unread_keys::evidence(graph, change));
             edges.extend(own_roles::evidence(graph, change));
@@ -232,6 +243,17 @@ pub(super) fn known_workloads<'g, 'a>(graph: &'g Graph<'a>, namespace: &str) -> 
     }
     let nodes = graph.in_namespace(namespace);
     nodes.filter(|node| node.workload.is_some() && node.after.is_some()).collect()
+}
+
+/// An object that used something before the plan, if no object does afterwards.
+fn departed_user<'a>(
+    graph: &Graph<'a>,
+    uses: impl Fn(&Node<'_>, &serde_json::Value) -> bool,
+) -> Option<&'a ResourceId> {
+    let [former, remaining] = Side::BOTH.map(|side| {
+        graph.nodes.iter().find(|node| node.on(side).is_some_and(|object| uses(node, object)))
+    });
+    former.filter(|_| remaining.is_none()).map(|node| node.id)
 }
 
 fn other_writer(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {

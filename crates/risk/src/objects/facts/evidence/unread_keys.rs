@@ -1,7 +1,9 @@
-//! Evidence that the keys which a SealedSecret or ExternalSecret drops have no reader left.
+//! Evidence that the keys which a SealedSecret or ExternalSecret drops have no reader left, or only get
+//! other names.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::walk;
 use serde_json::Value;
@@ -13,8 +15,9 @@ use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{has_text, list, members, text};
 
 pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
-    let kept = written_keys(change.after)?;
-    let lost = &written_keys(change.before)? - &kept;
+    let (old, new) = written_keys(change.before).zip(written_keys(change.after))?;
+    let kept = BTreeSet::from_iter(new.keys().copied());
+    let lost = &BTreeSet::from_iter(old.keys().copied()) - &kept;
     if lost.is_empty() {
         return None;
     }
@@ -41,7 +44,27 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
         names_any(object, &kept)
             || walk(object).any(|part| text(part, "/secretRef/name") == secret.name)
     })?;
-    readers.iter().all(is_served).then(|| Evidence::KeysUnread.edge(&change.id, witness.id))
+    if readers.iter().all(is_served) {
+        return Some(Evidence::KeysUnread.edge(&change.id, witness.id));
+    }
+    // Only the program knows which variables it reads, as when one of its own `env` is renamed.
+    let is_renamed = |key: &&str| {
+        new.iter().any(|(name, source)| !old.contains_key(name) && old.get(key) == Some(source))
+    };
+    let takes_variables = |(_, object): &&(&Node<'_>, &Value)| {
+        !names_any(object, &lost) && takes_only_variables(object, &secret.name)
+    };
+    let mut unserved = readers.iter().filter(|reader| !is_served(reader));
+    let reader = unserved.clone().next()?.0;
+    (lost.iter().all(is_renamed) && unserved.all(|reader| takes_variables(&reader)))
+        .then(|| Evidence::KeysRenamed.edge(&change.id, reader.id))
+}
+
+/// Whether an object has a Secret in `envFrom`, and mounts no files of it.
+fn takes_only_variables(object: &Value, secret: &str) -> bool {
+    let mut sources = walk(object).flat_map(|part| list(part, "/envFrom"));
+    let mounts = |part| [text(part, "/secretName"), text(part, "/secret/name")].contains(&secret);
+    sources.any(|source| text(source, "/secretRef/name") == secret) && !walk(object).any(mounts)
 }
 
 /// Whether an object has one of the `keys` anywhere but in a reference to another Secret.
@@ -60,10 +83,9 @@ fn is_whole(part: &Value, secret: &str) -> bool {
         && list(part, "/items").is_empty()
 }
 
-/// `None` for other kinds, and if the keys come from several places.
-fn written_keys(writer: &Value) -> Option<BTreeSet<&str>> {
-    let templated =
-        BTreeSet::from_iter(members(writer, "/spec/target/template/data").map(|(key, _)| key));
+/// Each key with the source of its value. `None` for other kinds, and if the keys come from several places.
+fn written_keys(writer: &Value) -> Option<BTreeMap<&str, &Value>> {
+    let templated = members(writer, "/spec/target/template/data").collect_map();
     if text(writer, "/kind") == "ExternalSecret"
         && !templated.is_empty()
         && text(writer, "/spec/target/template/mergePolicy") != "Merge"
@@ -77,11 +99,12 @@ fn written_keys(writer: &Value) -> Option<BTreeSet<&str>> {
         return None;
     }
     match text(writer, "/kind") {
-        "SealedSecret" => {
-            Some(members(writer, "/spec/encryptedData").map(|(key, _)| key).collect())
-        }
+        "SealedSecret" => Some(members(writer, "/spec/encryptedData").collect_map()),
         "ExternalSecret" => {
-            Some(list(writer, "/spec/data").iter().map(|entry| text(entry, "/secretKey")).collect())
+            let entries = list(writer, "/spec/data").iter();
+            let keys = entries
+                .map(|entry| (text(entry, "/secretKey"), entry.get("remoteRef").unwrap_or(entry)));
+            Some(keys.collect_map())
         }
         _ => None,
     }

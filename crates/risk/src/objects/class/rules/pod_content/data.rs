@@ -4,7 +4,7 @@ use countersign_manifest::kustomization::is_within;
 use serde_json::Value;
 
 use super::{ContainerEdit, PodEdit};
-use crate::objects::class::aliases::{DATA_LOSS, OUTAGE, POSSIBLE};
+use crate::objects::class::aliases::{DATA_LOSS, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::object_fields::{claim_templates, is_true_at, list, strings, text};
 use crate::rules::quote;
@@ -110,6 +110,16 @@ fn check_mounts(
             let mut changed = new_settings.iter().filter(|setting| !old_settings.contains(setting));
             changed.any(|(_, value)| locate(std::slice::from_ref(*moved), value).is_some())
         };
+        // It only read there, and is no longer told to.
+        let names_mount = |settings: &[(&str, &str)]| {
+            settings.iter().any(|(_, value)| locate(std::slice::from_ref(mount), value).is_some())
+        };
+        if mount.is_read_only && names_mount(&old_settings) && !names_mount(&new_settings) {
+            let says = format!("its pods no longer read claim {claim} at {path}");
+            out.add_at(&at, DISRUPTIVE, POSSIBLE, "pod.claim-mount", says);
+            out.leave_to_people();
+            continue;
+        }
         let moved = new.iter().find(|one| one.claim == mount.claim && one.folder == mount.folder);
         let says = match (moved, locate(new, mount.path)) {
             (Some(moved), _) if follows(&moved) => continue,
@@ -136,7 +146,9 @@ fn check_mounts(
                     quote::name(moved.path)
                 )
             }
-            (None, None) if is_on_read_only_root(container.after, mount.path) => {
+            (None, None)
+                if mount.is_read_only || is_on_read_only_root(container.after, mount.path) =>
+            {
                 format!("{path} is no longer on claim {claim}, so its pods may not find their data")
             }
             (None, None) => format!(

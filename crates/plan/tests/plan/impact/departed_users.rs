@@ -1,0 +1,142 @@
+//! What goes together with all its users, or only gets another name, raises no alarm. People still sign.
+
+use serde_json::{Value, json};
+
+use super::harness::{Table, Trial};
+use super::neighbors::{custom, folder};
+use super::repairs::{WEB, named, signed_row, with};
+
+const ROUTE: &str = "gateway.networking.k8s.io/HTTPRoute/shop/x";
+
+fn route(host: &str, port: u16) -> Value {
+    let spec = json!({"hostnames": [host], "parentRefs": [{"name": "public"}],
+        "rules": [{"backendRefs": [{"name": "api", "port": port}]}]});
+    custom("gateway.networking.k8s.io/v1", "HTTPRoute", spec)
+}
+
+#[test]
+fn a_certificate_may_lose_a_name_that_its_last_route_gives_up() {
+    let mut table = Table::default();
+    for lost in ["old.example", "*.old.example"] {
+        let names = json!({"dnsNames": ["new.example", lost], "usages": ["server auth"]});
+        let objects =
+            [custom("cert-manager.io/v1", "Certificate", names), route("a.old.example", 80)];
+        let id = "cert-manager.io/Certificate/shop/x";
+        let kept = ("/spec/dnsNames", json!(["new.example"]));
+        let alone = folder(objects.clone()).update_all(id, std::slice::from_ref(&kept));
+        table.row("the route stays", &alone, "O~", ".");
+        table.row("no user is known", &alone.clone().without(ROUTE), "O~", ".");
+        let both = alone.delete(ROUTE);
+        signed_row(&mut table, "the route goes", &both, "R~", ".");
+        let other = named(route("b.old.example", 80), "other");
+        table.row("another route stays", &both.with(other), "O~", ".");
+        let usages = ("/spec/usages", json!(["client auth"]));
+        let for_clients = folder(objects).update_all(id, &[kept, usages]).delete(ROUTE);
+        table.row("a usage goes too", &for_clients, "O~", ".");
+    }
+    table.end();
+}
+
+#[test]
+fn a_service_may_lose_a_port_that_its_last_user_gives_up() {
+    let mut table = Table::default();
+    let http = json!({"name": "http", "port": 8080});
+    let spec =
+        json!({"selector": {"app": "web"}, "ports": [http, {"name": "admin", "port": 9090}]});
+    let service = named(custom("v1", "Service", spec), "api");
+    let without_admin = |service: &Value, user: Value| {
+        folder([service.clone(), user]).update("/Service/shop/api", "/spec/ports", json!([http]))
+    };
+    let routed = without_admin(&service, route("a.example", 9090));
+    table.row("the route stays", &routed, "O~", ".");
+    signed_row(&mut table, "the route goes", &routed.clone().delete(ROUTE), "R~", ".");
+    let other_port = without_admin(&service, route("a.example", 8080)).delete(ROUTE);
+    table.row("the route had another port", &other_port, "O~", ".");
+    let exposed = with(service.clone(), "/spec/type", json!("LoadBalancer"));
+    table.row(
+        "exposed",
+        &without_admin(&exposed, route("a.example", 9090)).delete(ROUTE),
+        "O~",
+        ".",
+    );
+    let address = json!([{"name": "ADMIN", "value": "http://api.shop:9090"}]);
+    let called = routed.live(WEB, "/spec/template/spec/containers/0/env", address).delete(ROUTE);
+    table.row("a pod still calls it", &called, "O~", ".");
+
+    let spec = json!({"selector": {}, "endpoints": [{"port": "admin"}]});
+    let scraped =
+        without_admin(&service, custom("monitoring.coreos.com/v1", "ServiceMonitor", spec));
+    table.row("the monitor stays", &scraped, "O~", ".");
+    let both = scraped.delete("monitoring.coreos.com/ServiceMonitor/shop/x");
+    signed_row(&mut table, "the monitor goes", &both, "R~", ".");
+    table.end();
+}
+
+#[test]
+fn a_host_that_becomes_a_variable_is_not_said_to_be_lost() {
+    let mut table = Table::default();
+    let edit = |old: &str, new: &str| {
+        folder([route(old, 80)]).update(ROUTE, "/spec/hostnames", json!([new]))
+    };
+    for variable in ["shop.unknown--domain", "unknown--host", "${NAME}.acme.example"] {
+        signed_row(&mut table, variable, &edit("shop.acme.example", variable), "R?", ".");
+        signed_row(&mut table, variable, &edit(variable, "shop.acme.example"), "R?", ".");
+    }
+    for other in ["blog.unknown--domain", "unknown--name.other.example", "blog.acme.example"] {
+        table.row(other, &edit("shop.acme.example", other), "O~", "exposure");
+    }
+    let two = json!(["unknown--one", "unknown--two"]);
+    let further = folder([route("shop.acme.example", 80)]).update(ROUTE, "/spec/hostnames", two);
+    table.row("a further host", &further, "R?", "exposure");
+    table.end();
+}
+
+#[test]
+fn an_alert_may_give_way_to_another_on_the_same_metrics() {
+    let mut table = Table::default();
+    let replaced = |expression: &str| {
+        let old = json!({"alert": "Errors", "expr": "rate(errors_total{job=\"web\"}[5m]) > 1"});
+        let spec = json!({"groups": [{"name": "web", "rules": [old]}]});
+        folder([custom("monitoring.coreos.com/v1", "PrometheusRule", spec)]).update(
+            "monitoring.coreos.com/PrometheusRule/shop/x",
+            "/spec/groups/0/rules/0",
+            json!({"alert": "ManyErrors", "expr": expression}),
+        )
+    };
+    let outcome_of = |trial: Trial| trial.run().judged.pop_first().unwrap().1;
+    for (expression, is_lost) in [
+        ("sum by (pod) (increase(errors_total{code=~\"5..\"}[1h] offset 5m)) > bool 10", false),
+        ("rate(requests_total{job=\"errors_total\"}[5m]) > 1", true),
+        ("errors_total > 1 and maintenance == 0", true),
+    ] {
+        let outcome = outcome_of(replaced(expression));
+        let is_right = outcome.flags.is_empty() != is_lost && (is_lost || outcome.is_in_doubt());
+        table.check(expression, is_right, &format!("{outcome:?}"));
+    }
+    table.end();
+}
+
+#[test]
+fn a_mount_that_was_only_read_may_go_with_the_setting_that_names_it() {
+    let mut table = Table::default();
+    let container = "/spec/template/spec/containers/0";
+    let (mounts, variables) = (format!("{container}/volumeMounts"), format!("{container}/env"));
+    let unmounted = |is_read_only: bool, variables_after: Value| {
+        let volume = json!({"name": "media", "persistentVolumeClaim": {"claimName": "media"}});
+        folder([])
+            .live(WEB, "/spec/template/spec/volumes", json!([volume]))
+            .live(
+                WEB,
+                &mounts,
+                json!([{"name": "media", "mountPath": "/media", "readOnly": is_read_only}]),
+            )
+            .live(WEB, &variables, json!([{"name": "LIBRARY", "value": "/media/books"}]))
+            .update_all(WEB, &[(&mounts, Value::Null), (&variables, variables_after)])
+    };
+    let setting = json!([{"name": "LIBRARY", "value": "/media/books"}]);
+    table.mentions(&unmounted(true, Value::Null), "R!", "no longer read claim media");
+    table.says(&unmounted(true, setting), "O~", "may not find their data");
+    // It may write to its default place instead.
+    table.says(&unmounted(false, Value::Null), "D~", "lost at each restart");
+    table.end();
+}
