@@ -171,7 +171,7 @@ fn has_plain_value(template: &str) -> bool {
             indicators.len() <= 2 && indicators.chars().all(|c| matches!(c, '+' | '-' | '1'..='9'))
         });
         let says_nothing = opens_block || ["", "{}", "\"\"", "''"].contains(&value);
-        !says_nothing && !value.contains("{{")
+        !says_nothing && !value.contains("{{") && !is_filled_in_by_shell(value)
     };
     let mut holder = None;
     template.lines().any(|line| {
@@ -189,4 +189,25 @@ fn has_plain_value(template: &str) -> bool {
         holder = rest.map(|_| indent);
         rest.is_some_and(is_plain)
     })
+}
+
+/// Whether a value is a variable of a shell, perhaps encoded as in `$(echo -n "$TOKEN" | base64)`. A password
+/// may begin with `$` too, so a name without braces must be in capitals.
+fn is_filled_in_by_shell(value: &str) -> bool {
+    const ENCODING: [&str; 9] = ["echo", "printf", "%s", "-n", "|", "base64", "-w", "-w0", "0"];
+    let is_variable = |word: &str| {
+        let braced = word.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+        let is_name = |name: &str, is_letter: fn(&char) -> bool| {
+            !name.is_empty() && name.chars().all(|letter| letter == '_' || is_letter(&letter))
+        };
+        braced.is_some_and(|name| is_name(name, char::is_ascii_alphanumeric))
+            || word.strip_prefix('$').is_some_and(|name| is_name(name, char::is_ascii_uppercase))
+    };
+    let value = value.replace(['"', '\''], "");
+    match value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) {
+        Some(command) => {
+            command.split_whitespace().all(|word| ENCODING.contains(&word) || is_variable(word))
+        }
+        None => is_variable(&value),
+    }
 }
