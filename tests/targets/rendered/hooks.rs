@@ -78,3 +78,21 @@ fn a_committed_hook_that_goes_with_its_release_is_deleted() {
     let text = review(&team, "sed -i '/job/d; /release/d' app/kustomization.yaml");
     assert!(text.contains("2 to destroy") && !text.contains("is a hook"), "{text}");
 }
+
+#[test]
+fn a_hook_for_the_deletion_of_its_release_does_not_restart() {
+    for (event, restarts) in [("post-delete", false), ("post-delete,post-install", true)] {
+        let hook = format!(
+            "apiVersion: apps/v1\nkind: DaemonSet\nmetadata: {{name: clean, labels: {{release: web, heritage: Helm}}, annotations: {{helm.sh/hook: '{event}'}}}}
+spec: {{selector: {{matchLabels: {{a: b}}}}, template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: c, image: 'c:1.4'}}]}}}}}}\n"
+        );
+        let chart = [("chart/Chart.yaml", CHART), ("chart/templates/hook.yaml", &hook)];
+        let of_argo_cd = application("path: chart");
+        let of_flux = [("cluster/app.yaml", FLUX), ("app/release.yaml", RELEASE)];
+        for deployer in [&[("root/app.yaml", of_argo_cd.as_str())][..], &of_flux] {
+            let team = without_project(&[&chart, deployer].concat());
+            let text = review(&team, "sed -i s/1.4/1.5/ chart/templates/hook.yaml");
+            assert_eq!(text.contains("restarts"), restarts, "{text}");
+        }
+    }
+}

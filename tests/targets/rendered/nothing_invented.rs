@@ -544,20 +544,3 @@ fn the_roots_of_several_environments_in_one_directory_do_not_conflict() {
     let text = review(&team, "sed -i s/one/two/ two/apps/b.yaml");
     assert!(text.starts_with("Changes data.value of ConfigMap shop/b in prod."), "{text}");
 }
-
-#[test]
-fn a_hook_for_the_deletion_of_its_release_does_not_restart() {
-    for (event, restarts) in [("post-delete", false), ("post-delete,post-install", true)] {
-        let hook = format!(
-            "apiVersion: apps/v1\nkind: DaemonSet\nmetadata: {{name: clean, annotations: {{helm.sh/hook: '{event}'}}}}
-spec: {{selector: {{matchLabels: {{a: b}}}}, template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: c, image: 'c:1.4'}}]}}}}}}\n"
-        );
-        let team = without_project(&[
-            ("root/app.yaml", &application("path: chart")),
-            ("chart/Chart.yaml", CHART),
-            ("chart/templates/hook.yaml", &hook),
-        ]);
-        let text = review(&team, "sed -i s/1.4/1.5/ chart/templates/hook.yaml");
-        assert_eq!(text.contains("restarts"), restarts, "{text}");
-    }
-}

@@ -103,3 +103,28 @@ fn a_review_agrees_with_git_and_kustomize() {
     });
     result.unwrap();
 }
+
+#[test]
+fn long_names_of_clusters_and_objects_leave_the_first_line_within_100_characters() {
+    let name = "payment-reconciliation-worker-for-european-merchants-and-their-banks";
+    let clusters = ["frankfurt-shared-services-blue-0001", "amsterdam-shared-services-green-002"];
+    let roots = clusters.map(|cluster| format!("clusters/{cluster}/app.yaml"));
+    let web = super::WEB.replace("name: web, namespace", &format!("name: {name}, namespace"));
+    for edit in [
+        "s/replicas: 2/replicas: 3/",
+        "s/replicas: 2/replicas: 0/",
+        "s/web:1/web:2/",
+        "s/^spec:/spec: [/",
+    ] {
+        let flux = super::diff::FLUX;
+        let files = [(roots[0].as_str(), flux), (roots[1].as_str(), flux), ("app/web.yaml", &web)];
+        let team = super::diff::without_project(&files);
+        let command = format!("sed -i '{edit}' app/web.yaml; cs -q diff || true");
+        let text = team.ok(&super::diff::with_programs(&command));
+        let first = text.split("\n\n").next().unwrap().lines().next().unwrap();
+        assert!(first.len() <= 100 && first.ends_with('.'), "{text}");
+        // An alarm leaves clusters that are not known to be production to its row.
+        let part = if first.starts_with("OUTAGE") { "payment-" } else { "amsterda" };
+        assert!(first.contains(part), "{text}");
+    }
+}

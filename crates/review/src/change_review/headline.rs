@@ -9,7 +9,8 @@ use countersign_project::config::is_production;
 use super::edits::Edit;
 use super::headline_gaps::{gap_sentence, unrendered_edits, unrendered_environments, without_rows};
 use super::headline_width::{
-    MAX_COLUMNS, capitalize, first_sentence, short_alarm, width, without_groups, without_namespaces,
+    MAX_COLUMNS, capitalize, first_sentence, short_alarm, shorten_names, width, without_groups,
+    without_namespaces,
 };
 use super::new_versions::{beside_alarm, chart_upgrade, new_images, shared_value};
 use super::object::{ObjectChange, Restart};
@@ -59,6 +60,19 @@ impl ChangeReview<'_> {
 }
 
 pub(crate) fn headline(
+    plans: &[PlanChanges<'_>],
+    entries: &[Entry<'_>],
+    edits: &[Edit],
+    places: &Places,
+    context: ChangeContext<'_>,
+) -> Headline {
+    let mut headline = compose(plans, entries, edits, places, context);
+    let room = MAX_COLUMNS.saturating_sub(headline.alarm.as_ref().map_or(0, String::len));
+    shorten_names(&mut headline.line, places, room);
+    headline
+}
+
+fn compose(
     plans: &[PlanChanges<'_>],
     entries: &[Entry<'_>],
     edits: &[Edit],

@@ -13,6 +13,9 @@ use crate::span::{Line, Span, plain};
 /// A sentence that is not needed is left out if the line would be wider than this.
 pub(super) const MAX_COLUMNS: usize = 100;
 
+/// A shorter name would no longer tell one place or object from another.
+const MIN_NAME_COLUMNS: usize = 20;
+
 pub(super) fn width(line: &[Span]) -> usize {
     plain(line, Detail::Folded).width()
 }
@@ -49,7 +52,7 @@ pub(super) fn first_sentence(
 }
 
 /// An alarm that is too long leaves more and more to the lines below: its gaps, the namespace of its
-/// object, its places unless one is production, other objects, and at last the name.
+/// object, its places unless one is production, other objects, the middle of the name, and at last the name.
 pub(super) fn short_alarm(
     opening: &Opening,
     changed: &PlanSet,
@@ -80,16 +83,57 @@ pub(super) fn short_alarm(
     let short = |id: &ResourceId| Span::Object(without_namespace(id));
     let needs_places = places.reach_production(reached);
     let start = without_other_objects(&action);
+    let mut with_short_names = sentence(start, short, needs_places);
+    shorten_names(&mut with_short_names, places, room);
     let candidates = [
         sentence(&action, whole, true),
         sentence(&action, short, true),
         sentence(&action, whole, needs_places),
         sentence(&action, short, needs_places),
         sentence(start, whole, true),
-        sentence(start, short, needs_places),
+        with_short_names,
     ];
     let fitting = candidates.into_iter().find(|line| width(line) <= room);
     fitting.unwrap_or_else(|| sentence(start, |id| Span::name(&id.kind), needs_places))
+}
+
+/// The last resort: takes the middle out of the names of places and objects, the longest first.
+pub(super) fn shorten_names(line: &mut Line, places: &Places, room: usize) {
+    let mut names = Vec::new();
+    for (position, span) in line.iter().enumerate() {
+        let name = match span {
+            Span::Object(id) => Some(id.name.as_str()),
+            Span::Untrusted(_) => places.names().find(|name| Span::name(*name) == *span),
+            Span::Text(_) | Span::Label(_) | Span::Command(_) => None,
+        };
+        names.extend(name.map(|name| (position, name.to_owned())));
+    }
+    names.sort_by_key(|(_, name)| std::cmp::Reverse(name.len()));
+    for (position, name) in names {
+        let excess = width(line).saturating_sub(room);
+        let length = name.len().saturating_sub(excess).max(MIN_NAME_COLUMNS);
+        let (Some(span), Some(short)) = (line.get_mut(position), without_middle(&name, length))
+        else {
+            continue;
+        };
+        *span = match &*span {
+            Span::Object(id) => Span::Object(IdParts { name: short, ..IdParts::clone(id) }.into()),
+            Span::Text(_) | Span::Label(_) | Span::Untrusted(_) | Span::Command(_) => {
+                Span::name(short)
+            }
+        };
+    }
+}
+
+/// `None` if the name is not longer than `length`, or has letters whose width is not their size.
+fn without_middle(name: &str, length: usize) -> Option<String> {
+    const GAP: &str = "...";
+    if name.len() <= length || !name.is_ascii() {
+        return None;
+    }
+    let start = (length - GAP.len()) / 2;
+    let end = name.len() - (length - GAP.len() - start);
+    Some([name.get(..start)?, GAP, name.get(end..)?].concat())
 }
 
 /// `moves A`, of `moves A from B to C`.

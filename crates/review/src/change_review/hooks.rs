@@ -15,8 +15,12 @@ pub(super) fn runs_as_hook(target: &TargetIdentity, change: &Change) -> bool {
     let is_of_argo_cd =
         !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
     if target.is_flux() {
-        // A Kustomization knows no hooks.
-        is_of_helm && marks::owner(&change.before).starts_with("HelmRelease ")
+        // A Kustomization knows no hooks. A plan marks the owner only of what it deletes.
+        let is_of_release = match *change.after {
+            Value::Null => marks::owner(&change.before).starts_with("HelmRelease "),
+            _ => release_label(change).is_some(),
+        };
+        is_of_helm && is_of_release
     } else if target.is_entry_point() {
         is_of_helm || is_of_argo_cd
     } else {
@@ -38,7 +42,7 @@ pub(super) fn awaits_deletion(target: &TargetIdentity, change: &Change) -> bool 
     [&change.before, &change.after]
         .into_iter()
         .all(|side| events_of(side).next().is_some() && events_of(side).all(is_deletion))
-        && (runs_as_hook(target, change) || (target.is_flux() && release_label(change).is_some()))
+        && runs_as_hook(target, change)
 }
 
 /// What it means that a hook leaves Git.

@@ -78,6 +78,13 @@ impl Places {
         names.join(&Span::text(", "))
     }
 
+    /// All that a sentence may call a place.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.of_plans.iter().flatten().flat_map(|place| {
+            place.environment.iter().map(Label::as_str).chain([place.name.as_str()])
+        })
+    }
+
     /// Whether a plan is known to be for the environment of this name.
     pub(crate) fn has_environment(&self, name: &str) -> bool {
         let mut known = self.of_plans.iter().flatten().flat_map(|place| &place.environment);
