@@ -289,3 +289,57 @@ fn the_api_server_refuses_exactly_the_edits_that_will_not_apply() {
     );
     assert!(refused > 300 && edits.len() - refused > 80, "{refused} of {}", edits.len());
 }
+
+#[test]
+fn a_role_that_joins_edit_is_an_escalation_for_what_the_real_edit_role_lacks() {
+    let role = |name: &str, labels: Value, rules: Value| {
+        json!({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole",
+            "metadata": {"name": name, "labels": labels}, "rules": rules})
+    };
+    let cluster = crate::support::cluster::cluster();
+    let edit = cluster.admin().read(&path(&role("system:aggregate-to-edit", json!({}), json!([]))));
+    let takeovers = [
+        ("", "secrets", "list"),
+        ("", "pods", "create"),
+        ("", "pods/exec", "create"),
+        ("", "pods/attach", "get"),
+        ("", "pods/ephemeralcontainers", "patch"),
+        ("", "replicationcontrollers", "update"),
+        ("", "serviceaccounts", "impersonate"),
+        ("", "serviceaccounts/token", "create"),
+        ("", "users", "impersonate"),
+        ("", "nodes/proxy", "get"),
+        ("", "persistentvolumes", "create"),
+        ("apps", "daemonsets", "patch"),
+        ("batch", "cronjobs", "create"),
+        ("rbac.authorization.k8s.io", "clusterroles", "escalate"),
+    ];
+    let roles = |labels: Value| -> String {
+        let documents = takeovers.iter().enumerate().map(|(number, (group, resource, verb))| {
+            let rules = json!([{"apiGroups": [group], "resources": [resource], "verbs": [verb]}]);
+            format!("---\n{}\n", role(&format!("role-{number}"), labels.clone(), rules))
+        });
+        documents.collect()
+    };
+    let team = without_project(&[("k8s/roles.yaml", &roles(json!({})))]);
+    team.write(
+        "k8s/roles.yaml",
+        &roles(json!({"rbac.authorization.k8s.io/aggregate-to-edit": "true"})),
+    );
+    let diff = team.json("cs diff");
+    for (number, (group, resource, verb)) in takeovers.into_iter().enumerate() {
+        let has = |rule: &Value, field: &str, word: &str| {
+            rule[field].as_array().unwrap().contains(&json!(word))
+        };
+        let is_held = edit["rules"].as_array().unwrap().iter().any(|rule| {
+            has(rule, "apiGroups", group)
+                && has(rule, "resources", resource)
+                && has(rule, "verbs", verb)
+        });
+        let id = format!("rbac.authorization.k8s.io/ClusterRole//role-{number}");
+        let mut changes = diff["reviews"][0]["changes"].as_array().unwrap().iter();
+        let change = changes.find(|change| change["id"] == id).unwrap();
+        assert!(has(change, "flags", "privilege"), "{change}");
+        assert_eq!(has(change, "flags", "escalation"), !is_held, "{verb} {resource}");
+    }
+}

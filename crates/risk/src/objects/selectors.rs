@@ -111,6 +111,14 @@ impl Requirements {
         Self(self.0.into_iter().map(shorten).collect())
     }
 
+    /// What is left to require of objects that have this label; `None` if none of them can match.
+    pub(crate) fn given_label(mut self, key: &str, value: &str) -> Option<Self> {
+        let label = Map::from_iter([(key.to_owned(), value.into())]);
+        let is_met = self.0.iter().all(|one| one.key != key || one.holds(&label));
+        self.0.retain(|one| one.key != key);
+        is_met.then_some(self)
+    }
+
     /// The keys of the labels that every match has.
     pub(crate) fn required_keys(&self) -> impl Iterator<Item = &str> {
         self.0.iter().filter(|one| !one.is_negated).map(|one| one.key.as_str())

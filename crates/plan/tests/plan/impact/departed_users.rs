@@ -50,8 +50,12 @@ fn a_service_may_lose_a_port_that_its_last_user_gives_up() {
     let routed = without_admin(&service, route("a.example", 9090));
     table.row("the route stays", &routed, "O~", ".");
     signed_row(&mut table, "the route goes", &routed.clone().delete(ROUTE), "R~", ".");
-    let other_port = without_admin(&service, route("a.example", 8080)).delete(ROUTE);
-    table.row("the route had another port", &other_port, "O~", ".");
+    let other_port = without_admin(&service, route("a.example", 8080));
+    signed_row(&mut table, "the route has another port", &other_port, "R~", ".");
+    table.row("no user is known", &other_port.clone().without(ROUTE), "O~", ".");
+    let apart = json!([{"name": "HOST", "value": "api"}, {"name": "PORT", "value": "9090"}]);
+    let configured = other_port.live(WEB, "/spec/template/spec/containers/0/env", apart);
+    table.row("a pod has its name and number", &configured, "O~", ".");
     let exposed = with(service.clone(), "/spec/type", json!("LoadBalancer"));
     table.row(
         "exposed",

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::harness::{Table, Trial, id, set};
+use super::harness::{Table, Trial, id, set, shown};
 use super::neighbors::{custom, folder};
 use super::rows::{core, object};
 
@@ -151,6 +151,26 @@ fn a_new_policy_cuts_nothing_off_from_new_or_restricted_pods() {
     table.says(&deny("ingress").create(policy("web")), "A~", "only allows more");
     table.says(&deny("ingressDeny").create(policy("web")), "A~", "only allows more");
     table.row("another direction", &deny("egress").create(policy("web")), "O~", ".");
+    let outside = |namespace: &str| {
+        let key = "k8s:io.kubernetes.pod.namespace";
+        json!({"matchExpressions": [{"key": key, "operator": "NotIn", "values": [namespace]}]})
+    };
+    let of_kubernetes = json!({"podSelector": {"matchLabels": {"app": "web"}}});
+    for (field, selector, class) in [
+        ("endpointSelector", json!({}), "A~"),
+        ("endpointSelector", outside("kube-system"), "A~"),
+        ("endpointSelector", outside("shop"), "O~"),
+        ("endpointSelector", json!({"matchLabels": {"tier": "db"}}), "O~"),
+        ("nodeSelector", json!({}), "O~"),
+    ] {
+        let spec = json!({"spec": {field: selector, "ingress": [{}]}});
+        let denied =
+            folder([object("cilium.io/v2", "CiliumClusterwideNetworkPolicy", "", spec.clone())]);
+        table.row(&spec.to_string(), &denied.clone().create(policy("web")), class, ".");
+        let first = custom("networking.k8s.io/v1", "NetworkPolicy", of_kubernetes.clone());
+        let isolates = denied.create(first).run().judged.values().any(|one| shown(one) == "O~");
+        table.check(&spec.to_string(), isolates == (class == "O~"), "beside a NetworkPolicy");
+    }
     for (direction, class) in [("Ingress", "A~"), ("Egress", "O~")] {
         let spec = json!({"podSelector": {}, "policyTypes": [direction]});
         let denied = folder([custom("networking.k8s.io/v1", "NetworkPolicy", spec)]);

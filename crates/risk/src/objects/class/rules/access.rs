@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::Flag;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::rbac_diff::{
     AddedPermissions, EVERY_VERB, Reach, added_permissions, moves_to_newer_apis,
@@ -156,6 +156,23 @@ fn check_aggregation_selectors(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
+/// The permissions of Kubernetes' roles `edit` and `admin` that allow a takeover. A test compares them with
+/// those of a real API server.
+fn powers_of_editors() -> Vec<Value> {
+    let rule = |group: &str, resources: &[&str], verbs: &[&str]| json!({"apiGroups": [group], "resources": resources, "verbs": verbs});
+    let into_pods = ["pods/attach", "pods/exec", "pods/portforward"];
+    let making = ["create", "patch", "update"];
+    vec![
+        rule("", &["secrets"], &["get", "list", "watch"]),
+        rule("", &into_pods, &["create", "get"]),
+        rule("", &["pods", "replicationcontrollers"], &making),
+        rule("", &["serviceaccounts"], &["impersonate"]),
+        rule("", &["serviceaccounts/token"], &["create"]),
+        rule("apps", &["daemonsets", "deployments", "replicasets", "statefulsets"], &making),
+        rule("batch", &["cronjobs", "jobs"], &making),
+    ]
+}
+
 /// Checks labels that aggregate this role's rules into other roles.
 fn check_aggregation(context: &RuleContext<'_>, rules: &[Value], out: &mut Findings) {
     let put = |object| -> BTreeSet<&str> {
@@ -168,7 +185,19 @@ fn check_aggregation(context: &RuleContext<'_>, rules: &[Value], out: &mut Findi
     let gained = context.incoming(edge_types::AGGREGATES).any(|edge| edge.after && !edge.before);
     let lost = context.incoming(edge_types::AGGREGATES).any(|edge| edge.before && !edge.after);
     if gained || !new.is_subset(&old) {
-        flag_new_permissions(context, added_permissions(&[], rules), "role.aggregated", out);
+        let only_for_editors = !gained
+            && new
+                .difference(&old)
+                .all(|key| matches!(key.split_once("-to-"), Some((_, "admin" | "edit"))));
+        let held = if only_for_editors { powers_of_editors() } else { Vec::new() };
+        flag_new_permissions(context, added_permissions(&held, rules), "role.aggregated", out);
+        if only_for_editors {
+            out.flag(
+                Flag::Privilege,
+                "role.aggregated",
+                "gives its permissions to Kubernetes' own roles",
+            );
+        }
     }
     if lost || !old.is_subset(&new) {
         out.add(

@@ -43,8 +43,10 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
             | Evidence::KeysRenamed
     );
     // These are also found for changes that raised no alarm.
-    let averts_alarm = (evidence == Evidence::GeneratedDenial && out.has("policy.first"))
-        || (evidence == Evidence::PlainView && out.has("binding.widened"));
+    let averts_alarm =
+        (matches!(evidence, Evidence::GeneratedDenial | Evidence::AlreadyRestricted)
+            && out.has("policy.first"))
+            || (evidence == Evidence::PlainView && out.has("binding.widened"));
     // A tool that has annotated an account may also use it.
     let is_annotated_account = evidence == Evidence::Unnamed
         && context.kind() == "ServiceAccount"
@@ -103,9 +105,12 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "mesh.denies",
             "resourcequota.create",
         ],
-        Evidence::AlreadyRestricted => {
-            &["cilium.default-deny-egress", "cilium.default-deny-ingress", "istio.first-policy"]
-        }
+        Evidence::AlreadyRestricted => &[
+            "cilium.default-deny-egress",
+            "cilium.default-deny-ingress",
+            "istio.first-policy",
+            "policy.first",
+        ],
         Evidence::SelectsNothing => &["cilium.policy-deleted", "policy.narrowed"],
         Evidence::WithinQuota => &["quota.hard", "resourcequota.create"],
         Evidence::WithinRange => {
@@ -250,7 +255,7 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
             format!("loses only names that {witness} and all other objects here stop using; clients elsewhere were not examined")
         }
         Evidence::PortsUnused => {
-            format!("loses only ports that {witness} and all other objects here stop using; clients elsewhere were not examined")
+            format!("loses only ports that neither {witness} nor any other object here still uses; clients elsewhere were not examined")
         }
         Evidence::KeysRenamed => {
             format!("{witness} gets the same values under other variables at its next start")

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use countersign_manifest::document::effect::Edge;
 use serde_json::Value;
 
-use super::{Evidence, departed_user};
+use super::Evidence;
 use crate::objects::assessment::ChangeView;
-use crate::objects::facts::graph::Graph;
+use crate::objects::facts::graph::{Graph, Side};
 use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{has_text, id, strings, text};
 
@@ -50,9 +50,13 @@ pub(super) fn unused_names(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option
     for name in old.difference(&new) {
         let end = name.trim_start_matches('*');
         graph.request(|lists| required_lists::mentions(lists, end.trim_start_matches('.')));
-        witness = Some(departed_user(graph, |node, object| {
-            *node.id != change.id && has_text(object, &|text| text.contains(end))
-        })?);
+        let [former, remaining] = Side::BOTH.map(|side| {
+            let mut others = graph.nodes.iter().filter(|node| *node.id != change.id);
+            others.find(|node| {
+                node.on(side).is_some_and(|object| has_text(object, &|text| text.contains(end)))
+            })
+        });
+        witness = Some(former.filter(|_| remaining.is_none())?.id);
     }
     Some(Evidence::NamesUnused.edge(&change.id, witness?))
 }

@@ -98,7 +98,7 @@ pub(crate) enum Evidence {
     ParallelRoute,
     /// The names that a certificate loses had users, and have none left.
     NamesUnused,
-    /// The ports that a Service loses had users, and have none left.
+    /// A Service has had users, and none is left for the ports that it loses.
     PortsUnused,
     /// The keys that a Secret loses get other names, and its readers take all keys as variables.
     KeysRenamed,
@@ -243,17 +243,6 @@ pub(super) fn known_workloads<'g, 'a>(graph: &'g Graph<'a>, namespace: &str) -> 
     }
     let nodes = graph.in_namespace(namespace);
     nodes.filter(|node| node.workload.is_some() && node.after.is_some()).collect()
-}
-
-/// An object that used something before the plan, if no object does afterwards.
-fn departed_user<'a>(
-    graph: &Graph<'a>,
-    uses: impl Fn(&Node<'_>, &serde_json::Value) -> bool,
-) -> Option<&'a ResourceId> {
-    let [former, remaining] = Side::BOTH.map(|side| {
-        graph.nodes.iter().find(|node| node.on(side).is_some_and(|object| uses(node, object)))
-    });
-    former.filter(|_| remaining.is_none()).map(|node| node.id)
 }
 
 fn other_writer(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {

@@ -17,6 +17,8 @@ use crate::rules::references::type_name;
 const MESH_ROOT: &str = "istio-system";
 
 const NETWORK_POLICY: (&str, &str) = ("networking.k8s.io", "NetworkPolicy");
+const CILIUM_POLICY: (&str, &str) = ("cilium.io", "CiliumNetworkPolicy");
+const CLUSTERWIDE_POLICY: (&str, &str) = ("cilium.io", "CiliumClusterwideNetworkPolicy");
 
 /// Labels that no manifest has: controllers add them to pods, or Cilium to its endpoints.
 const ADDED_LABELS: [&str; 7] = [
@@ -163,7 +165,7 @@ fn default_denials(id: &ResourceId, policy: &Value) -> Vec<&'static str> {
             let is_enforced = annotation(policy, "istio.io/dry-run") != "true";
             Vec::from_iter((allows && is_enforced).then_some("ingress"))
         }
-        "CiliumNetworkPolicy" => {
+        "CiliumClusterwideNetworkPolicy" | "CiliumNetworkPolicy" => {
             let mut directions = vec!["ingress", "egress"];
             directions.retain(|direction| {
                 let switch = policy.pointer(&format!("/spec/enableDefaultDeny/{direction}"));
@@ -189,34 +191,45 @@ pub(super) fn already_restricted(graph: &Graph<'_>, change: &ChangeView<'_>) -> 
         _ => return None,
     };
     let directions = default_denials(own, policy);
-    // The rule for a NetworkPolicy compares it with the others itself.
-    if directions.is_empty() || own.kind == "NetworkPolicy" {
-        return None;
-    }
-    let pods = selection(own, policy)?;
-    graph.request(|lists| required_lists::add_kind(lists, (&own.group, &own.kind), &own.namespace));
-    // Cilium also enforces the policies of Kubernetes, and the two kinds add up.
-    let is_of_cilium = own.group == "cilium.io";
-    if is_of_cilium {
-        graph.request(|lists| required_lists::add_kind(lists, NETWORK_POLICY, &own.namespace));
+    let pods = selection(own, policy).filter(|_| !directions.is_empty())?;
+    // Cilium also enforces the policies of Kubernetes, and all these kinds add up.
+    let kinds = match (own.group.as_str(), own.kind.as_str()) {
+        // The rule for a NetworkPolicy compares it with the others of its kind itself.
+        NETWORK_POLICY if change.before.is_null() => vec![CILIUM_POLICY, CLUSTERWIDE_POLICY],
+        NETWORK_POLICY => return None,
+        CILIUM_POLICY => vec![CILIUM_POLICY, CLUSTERWIDE_POLICY, NETWORK_POLICY],
+        kind => vec![kind],
+    };
+    let mut others = Vec::new();
+    for kind in kinds {
+        let namespace = if kind == CLUSTERWIDE_POLICY { "" } else { own.namespace.as_str() };
+        graph.request(|lists| required_lists::add_kind(lists, kind, namespace));
+        let nodes = graph.of_kind(kind.0, kind.1).map(|(_, node)| node);
+        others.extend(nodes.filter(|node| namespace.is_empty() || node.id.namespace == namespace));
     }
     let mut witness = None;
     for direction in directions {
         let denies = |other: &Node<'_>, side| {
             other.on(side).is_some_and(|policy| {
+                let selected = selection_in(&own.namespace, other.id, policy);
                 default_denials(other.id, policy).contains(&direction)
-                    && selection(other.id, policy).is_some_and(|wide| wide.covers(&pods))
+                    && selected.is_some_and(|wide| wide.covers(&pods))
             })
         };
-        let other = graph.in_namespace(&own.namespace).find(|other| {
-            let kind = (other.id.group.as_str(), other.id.kind.as_str());
-            (kind == (own.group.as_str(), own.kind.as_str())
-                || (is_of_cilium && kind == NETWORK_POLICY))
-                && Side::BOTH.into_iter().all(|side| denies(other, side))
-        })?;
+        let other =
+            others.iter().find(|other| Side::BOTH.into_iter().all(|side| denies(other, side)))?;
         witness = Some(other.id);
     }
     Some(Evidence::AlreadyRestricted.edge(own, witness?))
+}
+
+/// Like [`selection`], but also for a policy of the whole cluster. Cilium labels each pod with its namespace.
+fn selection_in(namespace: &str, id: &ResourceId, policy: &Value) -> Option<Requirements> {
+    if (id.group.as_str(), id.kind.as_str()) != CLUSTERWIDE_POLICY {
+        return selection(id, policy);
+    }
+    let pods = Requirements::parse(policy.pointer("/spec/endpointSelector")?)?;
+    pods.without_key_prefix("k8s:").given_label("io.kubernetes.pod.namespace", namespace)
 }
 
 pub(super) fn selects_nothing(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {

@@ -6,7 +6,7 @@ use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::walk;
 use serde_json::Value;
 
-use super::{Evidence, departed_user};
+use super::Evidence;
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node};
 use crate::objects::facts::{edge_types, required_lists};
@@ -39,23 +39,41 @@ pub(super) fn of_deletions(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<E
     deleted("", "Service").filter_map(of_service).collect()
 }
 
-/// Each port that an edited Service loses had a user, and has none left.
+/// An edited Service has had users here, and no object may still use a port that it loses.
 pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     if !change.id.group.is_empty() || change.id.kind != "Service" || is_exposed(change.before) {
         return None;
     }
     let key = |port| (number(port, "/port"), protocol(port));
     let kept = Vec::from_iter(list(change.after, "/spec/ports").iter().map(key));
-    let mut witness = None;
-    for port in list(change.before, "/spec/ports").iter().filter(|port| !kept.contains(&key(port)))
-    {
-        graph.request(|lists| {
-            required_lists::mentions(lists, &change.id.name);
-            required_lists::add_kind(lists, MONITOR, "");
-        });
-        witness = Some(departed_user(graph, |node, object| uses_port(node, object, change, port))?);
+    let ports = list(change.before, "/spec/ports");
+    let lost = Vec::from_iter(ports.iter().filter(|port| !kept.contains(&key(port))));
+    if lost.is_empty() {
+        return None;
     }
-    Some(Evidence::PortsUnused.edge(&change.id, witness?))
+    graph.request(|lists| {
+        required_lists::mentions(lists, &change.id.name);
+        required_lists::add_kind(lists, MONITOR, "");
+    });
+    let still_needs = |node: &Node<'_>, object: &Value| {
+        let mut ports = lost.iter();
+        ports.any(|port| uses_port(node, object, change, port) || mentions(object, change, port))
+    };
+    let mut others = graph.nodes.iter().filter(|node| *node.id != change.id);
+    if others.clone().any(|node| node.after.is_some_and(|object| still_needs(node, object))) {
+        return None;
+    }
+    let witness = others.find(|node| {
+        node.before.is_some_and(|old| ports.iter().any(|port| uses_port(node, old, change, port)))
+    })?;
+    Some(Evidence::PortsUnused.edge(&change.id, witness.id))
+}
+
+/// Whether the texts of an object have a Service and the number of a port, as in two separate variables.
+fn mentions(object: &Value, service: &ChangeView<'_>, port: &Value) -> bool {
+    let digits = number(port, "/port").unwrap_or_default().to_string();
+    has_text(object, &|text| text.contains(service.id.name.as_str()))
+        && has_text(object, &|text| text.split(|c: char| !c.is_ascii_digit()).any(|n| n == digits))
 }
 
 /// Whether an object scrapes a port of a Service, has its address, or names the two as a route does.
