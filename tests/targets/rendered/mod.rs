@@ -19,6 +19,7 @@ mod guards;
 mod hidden_values;
 mod hooks;
 mod leftovers;
+mod lookups;
 mod mistakes;
 mod moved_targets;
 mod new_entry_points;

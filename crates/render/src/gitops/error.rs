@@ -41,6 +41,16 @@ pub enum RenderError {
         /// Its error output. Untrusted text.
         said: String,
     },
+    /// A template fails after it has asked the cluster for something.
+    #[error(
+        "the chart may need a cluster, because {lookup} finds nothing without one. Helm says: {said}"
+    )]
+    NeedsCluster {
+        /// What it asks with, and where. Untrusted text.
+        lookup: String,
+        /// The error output of Helm. Untrusted text.
+        said: String,
+    },
     /// The command of a target may not run here, for this reason.
     #[error("the command was not run: {0}")]
     CommandNotRun(&'static str),
@@ -106,6 +116,7 @@ impl RenderError {
         match self {
             Self::Sources(_)
             | Self::Failed { .. }
+            | Self::NeedsCluster { .. }
             | Self::CommandNotRun(_)
             | Self::Manifests(_)
             | Self::DuplicateObject(_)
@@ -172,6 +183,7 @@ impl RenderError {
             Self::Git(_)
             | Self::NotBuilt(_)
             | Self::Sources(_)
+            | Self::NeedsCluster { .. }
             | Self::CommandNotRun(_)
             | Self::File(_)
             | Self::Program(..)

@@ -64,6 +64,7 @@ pub fn missing_program(
 }
 
 /// One run of a program, in a private folder that has only these files.
+#[derive(Clone)]
 pub(super) struct Invocation {
     pub(super) tool: Tool,
     pub(super) arguments: Vec<String>,

@@ -302,7 +302,8 @@ impl Engine {
     ) -> Result<(Vec<u8>, Vec<Vec<u8>>), RenderError> {
         let invocation = release.invocation(chart);
         let variation = self.conclude(self.variation(&invocation))?;
-        variation.render(|zone| self.invoke(&invocation, zone))
+        let printed = variation.render(|zone| self.invoke(&invocation, zone));
+        printed.map_err(|error| self.excuse_lookup(&invocation, error))
     }
 }
 

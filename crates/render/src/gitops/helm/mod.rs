@@ -25,6 +25,7 @@ pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 use countersign_project::config::HelmOptions;
 
 pub(super) use self::ignored_values::SharedValues;
+use super::RenderError;
 use super::engine::Engine;
 use super::failure::{Blame, Built, Failure};
 use super::git_crypt;
@@ -233,6 +234,21 @@ impl Engine {
         Ok(with_apis.difference(&kinds_of(&self.objects(&rendered)?)).cloned().collect())
     }
 
+    /// Adds the cause to an error of Helm, if the failing template has asked the cluster for something that
+    /// a build here cannot find. Such an error is no refusal.
+    pub(super) fn excuse_lookup(&self, invocation: &Invocation, error: RenderError) -> RenderError {
+        let RenderError::Failed { said, .. } = &error else { return error };
+        let mut copy = invocation.clone();
+        if !probe::isolate_failure(&mut copy.files, said) {
+            return error;
+        }
+        match self.invoke(&copy, "UTC").map(|_| None).or_else(probe::explain) {
+            Ok(Some(lookup)) => RenderError::NeedsCluster { lookup, said: said.clone() },
+            Ok(None) => error,
+            Err(fault) => fault,
+        }
+    }
+
     /// Whether a chart fails with the name of an API that it asks for. The cluster may have what Git does not.
     fn names_unknown_api(
         &self,
@@ -274,7 +290,9 @@ impl Engine {
             let invocation = release.invocation(chart);
             let (first, others) = self.variation(&invocation)?.render(|zone| {
                 let printed = self.render_checked(chart, release, key, zone);
-                let printed = printed.map_err(|error| self.failure_of(Tool::Helm, error))?;
+                let printed = printed
+                    .map_err(|error| self.excuse_lookup(&invocation, error))
+                    .map_err(|error| self.failure_of(Tool::Helm, error))?;
                 let mut objects = parse_documents("the output of Helm", &printed)?;
                 objects.retain(|one| !is_test(&one.value));
                 Built::Ok(objects)

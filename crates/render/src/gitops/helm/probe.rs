@@ -61,6 +61,34 @@ pub(in crate::gitops) fn make_lookups_fail(files: &mut Files) -> bool {
     is_changed
 }
 
+/// Turns loaded files into the copy whose lookups fail, and that renders only the templates in an error of Helm.
+/// Returns false if the error cannot come from a lookup.
+pub(in crate::gitops) fn isolate_failure(files: &mut Files, said: &str) -> bool {
+    let places = said.split(['(', ')', ' ', '"']).filter_map(|word| {
+        let mut parts = word.rsplit_once("/templates/")?.1.split(':');
+        Some((format!("/templates/{}", parts.next()?), parts.next()?.parse::<usize>().ok()?))
+    });
+    let places = Vec::from_iter(places);
+    let is_execution = said.contains("execution error at") || said.contains("executing \"");
+    if !is_execution || said.contains("at <.Values") || said.contains("at <$.Values") {
+        return false;
+    }
+    for (path, blob) in files.iter_mut().filter(|(path, _)| path.contains("/templates/")) {
+        let text = String::from_utf8_lossy(blob.loaded().unwrap_or_default()).into_owned();
+        match places.iter().find(|(file, _)| path.ends_with(file)) {
+            Some((_, number)) => {
+                let line = text.lines().nth(number.saturating_sub(1)).unwrap_or_default();
+                if line.contains("required ") && line.contains(".Values") {
+                    return false;
+                }
+            }
+            None if text.contains("define ") || text.contains("block ") => {}
+            None => *blob = Blob::new(String::new()),
+        }
+    }
+    make_lookups_fail(files)
+}
+
 /// Interprets the failure of the copy.
 pub(in crate::gitops) fn explain(error: RenderError) -> Result<Option<String>, RenderError> {
     let RenderError::Failed { said, .. } = &error else { return Err(error) };
