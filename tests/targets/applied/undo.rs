@@ -36,3 +36,17 @@ fn an_undo_keeps_later_changes_names_conflicts_and_blocks_no_plan() {
         .exits(13)
         .says(&[".image was changed by kubectl-edit"]);
 }
+
+#[test]
+fn an_undo_deletes_no_new_object_that_somebody_has_edited_since() {
+    let project = KubeProject::new();
+    let shop = &project.shop;
+    let [first, second] = [1, 2].map(|version| web(&project, version, &[]));
+    ship(shop, "one", &manifests(shop, std::slice::from_ref(&first)));
+    edit(&project, "kubectl-edit", &first, &json!({"spec": second["spec"]}));
+    plan(shop, "late", &["--undo", "plans/one"])
+        .exits(13)
+        .says(&[".image was changed by kubectl-edit"]);
+    edit(&project, "kubectl-edit", &first, &json!({"spec": first["spec"]}));
+    ship(shop, "back", &["--undo", "plans/one"]);
+}

@@ -136,15 +136,20 @@ impl UndoneChange<'_> {
                 .push(format!("{name} is no longer the object that the plan created"));
             return None;
         };
+        let by_others = self.outside.iter().filter(|field| field.was_set);
+        let mut changed = Vec::from_iter(by_others.map(|field| field.path.clone()));
         if self.current.as_ref().is_some_and(|entry| entry.plan != self.plan) {
             let asked = |path: &FieldPath| {
                 recorded.sets(path)
                     || matches!(self.action, Action::Apply(body) if path.get(body).is_some())
             };
-            let changed = differences(&self.change.after, &recorded.result).into_iter();
-            let changed = changed.filter(|path| asked(path) && !self.is_recorded_as_planned(path));
-            findings.conflicts.extend(changed.map(|path| self.conflict(&path)));
+            let mut by_plans = differences(&self.change.after, &recorded.result);
+            by_plans.retain(|path| {
+                asked(path) && !self.is_recorded_as_planned(path) && !changed.contains(path)
+            });
+            changed.extend(by_plans);
         }
+        findings.conflicts.extend(changed.iter().map(|path| self.conflict(path)));
         let resource = recorded.resource.clone();
         Some(Operation::new(
             id,
