@@ -162,3 +162,13 @@ fn a_manifest_that_gets_encrypted_as_a_whole_is_no_deletion() {
     shop.write("shop/k8s/claim.yaml", format!("apiVersion: {hidden}\nkind: {hidden}\n"));
     shop.run(&["diff", "--fail-on", "data-loss"]).exits(1).prints("Not understood: k8s/claim.yaml");
 }
+
+#[test]
+fn a_manifest_in_another_encoding_is_named_with_its_line() {
+    let shop = committed();
+    shop.write("shop/manifests/claim.yaml", CLAIM);
+    commit(&shop, "Add a claim");
+    shop.write("shop/manifests/claim.yaml", [b"\n# caf\xe9\n", CLAIM.as_bytes()].concat());
+    assert_prints(&shop.run(&["diff"]).exits(0), &["claim.yaml:2 is not UTF-8"]);
+    shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
+}

@@ -10,7 +10,7 @@ use countersign_core::document::source_edit::SourceContent;
 use countersign_manifest::document::build_gap::BuildGap;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::proposal::Intent;
-use countersign_manifest::object;
+use countersign_manifest::{object, text};
 use countersign_project::config::DownloadConsent;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_render::gitops::source_prefix;
@@ -111,6 +111,7 @@ impl<'c> TreeComparer<'c> {
         self.add_gaps(&changes, &texts, &mut diff);
         diff.unplanned = unplanned_files(&changes, &texts, &diff);
         warn_about_duplicate_keys(&changes, &mut diff);
+        warn_about_encodings(&changes, &mut diff);
         let layout_edits = changes.versions.values().filter(|file| file.changes_only_layout());
         diff.layout_edits = layout_edits.map(|file| file.path.clone()).collect();
         let mut workflows = changes.differences.clone();
@@ -359,6 +360,16 @@ fn warn_about_duplicate_keys(changes: &ChangeSet, diff: &mut Diff) {
             diff.warnings.insert(format!(
                 "{path}:{line} repeats a key. The two values are not merged, so keep one key"
             ));
+        }
+    }
+}
+
+/// One byte of another encoding, even in a comment, makes a manifest look like a binary file.
+fn warn_about_encodings(changes: &ChangeSet, diff: &mut Diff) {
+    for path in diff.not_understood().into_iter().filter(|path| object::is_manifest_name(path)) {
+        let new_file = changes.versions.get(&path).and_then(|file| file.after.as_ref());
+        if let Some(Err(problem)) = new_file.map(|file| text::utf8(&file.bytes)) {
+            diff.warnings.insert(format!("{path}:{} is not UTF-8. Save it as UTF-8", problem.line));
         }
     }
 }
