@@ -37,8 +37,8 @@ const COLUMNS: [&str; 15] = [
 ///
 /// Judges each change and each apply by the configuration of its time. Reads the branch and a Git
 /// ledger as they were last fetched. Fetches the records of pull requests, if the project keeps
-/// them in refs. Fails if a change was not approved, or if the follow-up approvals of an emergency
-/// are overdue.
+/// them in refs. Fails if a change was not approved, or if the approvals that an emergency needs
+/// afterwards are overdue.
 ///
 /// Example: countersign audit --since 2027-01-01 --until 2027-03-31 -o csv
 #[derive(Debug, Args)]

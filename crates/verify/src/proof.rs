@@ -94,7 +94,7 @@ pub enum Cause {
         shortfall: Shortfall,
     },
     /// People approve the diffs of a document together, so one that does not fit voids them all.
-    #[error("plans/{document} signs another diff of {path}")]
+    #[error("no signature counts for it; plans/{document} signs another diff of {path}")]
     Misfit {
         /// The name of the document.
         document: String,

@@ -94,7 +94,7 @@ fn show_plans(plans: &[&PlanUnderReview<'_>], session: &mut Session<'_>) {
 fn warn_of_limits(reviewed: &PlanUnderReview<'_>, session: &mut Session<'_>) {
     if let Some(emergency) = &reviewed.applied_in {
         let (signer, reason) = (&emergency.signer, Untrusted::value(&emergency.reason));
-        session.warn(&format!("This plan was applied in an emergency, which {signer} approved alone: {reason}. Your signature is the follow-up approval, and applies nothing."));
+        session.warn(&format!("This plan was applied in an emergency, which {signer} approved alone: {reason}. Your signature approves it afterwards, and applies nothing."));
         return;
     }
     if let Some(frozen) = reviewed.examined.refusals().iter().find(|refusal| refusal.is_freeze()) {
