@@ -128,3 +128,18 @@ fn long_names_of_clusters_and_objects_leave_the_first_line_within_100_characters
         assert!(first.contains(part), "{text}");
     }
 }
+
+#[test]
+fn a_long_text_is_printed_once_beside_a_missing_download() {
+    let overlay = "resources: ['https://git.example/vendor/base.yaml']
+configMapGenerator: [{name: rules, files: [rules.yaml]}]\n";
+    let team = super::diff::without_project(&[
+        ("clusters/prod/app.yaml", super::diff::FLUX),
+        ("app/kustomization.yaml", overlay),
+        ("app/rules.yaml", "# none\n"),
+    ]);
+    let rules = (0..20).map(|number| format!("alert number {number} fires\n"));
+    team.write("app/rules.yaml", &rules.collect::<String>());
+    let text = team.ok(&super::diff::with_programs("cs -q diff"));
+    assert_eq!(text.matches("alert number 7 fires").count(), 1, "{text}");
+}

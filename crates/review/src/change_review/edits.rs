@@ -388,9 +388,9 @@ pub(super) fn unexplained<'e>(
                 let note = "\\ Its edits may become a Secret: read them in Git.";
                 shown = vec![DiffLine::Meta(note.to_owned())];
             }
-            let is_rendered = matches!(reading, Reading::Cause | Reading::PossibleCause)
-                || (reading == Reading::Partial && edit.adds_data());
-            if is_rendered && context.detail == Detail::Folded {
+            let has_rows =
+                matches!(reading, Reading::Cause | Reading::PossibleCause | Reading::Partial);
+            if has_rows && context.detail == Detail::Folded {
                 shown = repeated_texts::fold(&shown, &values);
             }
             let diff = FileDiff { lines: shown, ..edit.diff.clone() };

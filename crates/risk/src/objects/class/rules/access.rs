@@ -8,7 +8,7 @@ use countersign_manifest::document::effect::Flag;
 use serde_json::{Value, json};
 
 use super::rbac_diff::{
-    AddedPermissions, EVERY_VERB, Reach, added_permissions, moves_to_newer_apis,
+    AddedPermissions, EVERY_VERB, Reach, added_permissions, adds_takeover, moves_to_newer_apis,
 };
 use crate::objects::assessment::{ROLE_NARROWED_RULE, SUBJECT_REMOVED_RULE};
 use crate::objects::class::aliases::{ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE};
@@ -189,14 +189,12 @@ fn check_aggregation(context: &RuleContext<'_>, rules: &[Value], out: &mut Findi
             && new
                 .difference(&old)
                 .all(|key| matches!(key.split_once("-to-"), Some((_, "admin" | "edit"))));
-        let held = if only_for_editors { powers_of_editors() } else { Vec::new() };
-        flag_new_permissions(context, added_permissions(&held, rules), "role.aggregated", out);
-        if only_for_editors {
-            out.flag(
-                Flag::Privilege,
-                "role.aggregated",
-                "gives its permissions to Kubernetes' own roles",
-            );
+        if only_for_editors && !adds_takeover(&powers_of_editors(), rules) {
+            let says = "gives its permissions to the holders of admin or edit";
+            out.flag(Flag::Privilege, "role.aggregated", says);
+        } else {
+            let held = if only_for_editors { powers_of_editors() } else { Vec::new() };
+            flag_new_permissions(context, added_permissions(&held, rules), "role.aggregated", out);
         }
     }
     if lost || !old.is_subset(&new) {
