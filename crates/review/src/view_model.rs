@@ -155,8 +155,7 @@ impl Page<'_> {
             }
             let folder = self.draft.is_none().then(|| self.folder.unwrap_or("PLAN"));
             // Allowing a deletion for good is no answer to a build that fails.
-            let lacks_build =
-                plan.effect.is_broken() || unbuilt::applications(&plan.effect).is_some();
+            let lacks_build = unbuilt::applications(&plan.effect).is_some();
             if lacks_build && !verdict.allowed_by.is_empty() {
                 beside.extend(folder.map(ways_on::command_for_settings));
             } else {

@@ -304,3 +304,19 @@ fn an_immutable_field_is_one_denial_or_a_replacement_by_the_controller() {
     assert!(text.starts_with("WILL NOT APPLY") && !text.contains("--allow-replace"), "{text}");
     assert_eq!(text.matches("DENIED").count(), 1, "{text}");
 }
+
+#[test]
+fn a_broken_build_gets_no_advice_to_allow_its_deletions_for_good() {
+    let team = without_project(&[
+        ("prod/claim.yaml", super::diff::CLAIM),
+        ("prod/kustomization.yaml", "namePrefix: a-\nresources:\n- claim.yaml\n"),
+    ]);
+    team.ok(&with_programs("cs init --person alice; save"));
+    for (edit, is_advised) in [("echo '- typo.yaml' >>", false), ("sed -i s/a-/b-/", true)] {
+        let plan = format!("{edit} prod/kustomization.yaml; cs plan --name edit");
+        team.ok(&with_programs(&plan));
+        let text = team.says(&with_programs("cs verify plans/edit --trusted ."), 10, "data_loss");
+        assert_eq!(text.contains("destroy_allowed"), is_advised, "{text}");
+        team.ok("git reset -q --hard; git clean -qfd");
+    }
+}

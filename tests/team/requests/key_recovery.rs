@@ -123,7 +123,7 @@ fn commands_and_the_doctor_name_a_trap() {
         "git checkout -q .; for environment in prod staging; do cs trust quorum $environment --from data-loss --require approver=1; done
         sed -i '1i key-recovery = false' countersign.toml; cs trust quorum prod --from data-loss --require approver=2",
         0,
-        "if alice or bob or carol loses their key, too few approvers are left to approve its replacement. To avoid that, put `key-recovery = true`",
+        "if alice or bob or carol cannot be reached, too few approvers are left to replace them. To avoid that, put `key-recovery = true`",
     );
 }
 

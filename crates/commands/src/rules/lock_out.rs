@@ -23,7 +23,7 @@ pub struct Trap {
 enum LockOut<'r> {
     /// The quorum needs everybody, and the author of a change does not count.
     EverybodyIsNeeded,
-    /// If one of these people loses their key, the others cannot replace it.
+    /// If one of these people is away, the others cannot replace them.
     Irreplaceable(Vec<&'r Label>),
 }
 
@@ -40,7 +40,7 @@ pub fn find_trap(config: &Config, root: &TrustRoot) -> Option<Trap> {
             let people = people.into_iter().map(Label::as_str).collect::<Vec<_>>().join(" or ");
             let is_mended_by_key = find_lock_out(root, true).is_none();
             Trap {
-                problem: format!("if {people} loses their key, too few approvers are left to approve its replacement"),
+                problem: format!("if {people} cannot be reached, too few approvers are left to replace them"),
                 fix: if is_mended_by_key {
                     "put `key-recovery = true` at the top of countersign.toml"
                 } else {

@@ -164,7 +164,10 @@ pub fn evaluate_plan(
         let bytes = canonical::to_exact(&view).map_err(PolicyError::Document)?;
         signed = signed.merge(evaluate_document(program, bundle, plan, &bytes, limits)?);
     }
-    signed.allowed_by = bundle.edits_that_allow(&signed.deny);
+    // The objects of a broken build only count as deleted. To allow their deletion for good repairs nothing.
+    if !plan.document().effect.is_broken() {
+        signed.allowed_by = bundle.edits_that_allow(&signed.deny);
+    }
     Ok(signed)
 }
 
