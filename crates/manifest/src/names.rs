@@ -43,6 +43,15 @@ pub fn validate_object_name(group: &str, kind: &str, name: &str) -> Result<(), &
     if good { Ok(()) } else { Err(rule) }
 }
 
+/// The value of a label of Kubernetes that is not empty, or the part of its key after the `/`.
+pub fn is_label_value(text: &str) -> bool {
+    let is_alphanumeric = |c: char| c.is_ascii_alphanumeric();
+    text.len() <= 63
+        && text.starts_with(is_alphanumeric)
+        && text.ends_with(is_alphanumeric)
+        && text.chars().all(|c| is_alphanumeric(c) || matches!(c, '-' | '_' | '.'))
+}
+
 /// RFC 1123 label.
 pub fn is_label(text: &str) -> bool {
     text.parse::<Label>().is_ok()

@@ -145,7 +145,7 @@ pub(super) fn check_unparsable(text: &str) -> Option<SecretError> {
     let mut documents =
         text.split("\n---").filter(|document| document.lines().any(declares_secret_kind));
     let holds = |document: &str| {
-        has_plain_value(document)
+        has_plain_value(document, text)
             || SECRET_DATA_FIELDS.iter().any(|name| document.contains(&format!("\"{name}\"")))
     };
     documents.any(holds).then_some(match text.contains("{{") {
@@ -163,15 +163,15 @@ fn declares_secret_kind(line: &str) -> bool {
     })
 }
 
-/// Whether a Secret template has a literal value instead of an expression.
-fn has_plain_value(template: &str) -> bool {
+/// Whether a Secret template has a literal value instead of an expression. `file` is the text around it.
+fn has_plain_value(template: &str, file: &str) -> bool {
     let is_plain = |value: &str| {
         let value = value.split(" #").next().unwrap_or(value).trim();
         let opens_block = value.strip_prefix(['|', '>']).is_some_and(|indicators| {
             indicators.len() <= 2 && indicators.chars().all(|c| matches!(c, '+' | '-' | '1'..='9'))
         });
         let says_nothing = opens_block || ["", "{}", "\"\"", "''"].contains(&value);
-        !says_nothing && !value.contains("{{") && !is_filled_in_by_shell(value)
+        !says_nothing && !value.contains("{{") && !is_filled_in_by_shell(value, file)
     };
     let mut holder = None;
     template.lines().any(|line| {
@@ -191,23 +191,30 @@ fn has_plain_value(template: &str) -> bool {
     })
 }
 
-/// Whether a value is a variable of a shell, perhaps encoded as in `$(echo -n "$TOKEN" | base64)`. A password
-/// may begin with `$` too, so a name without braces must be in capitals.
-fn is_filled_in_by_shell(value: &str) -> bool {
+/// Whether a value is a variable that a script gets from outside, perhaps encoded as in
+/// `$(echo -n "$TOKEN" | base64)`.
+fn is_filled_in_by_shell(value: &str, script: &str) -> bool {
     const ENCODING: [&str; 9] = ["echo", "printf", "%s", "-n", "|", "base64", "-w", "-w0", "0"];
-    let is_variable = |word: &str| {
-        let braced = word.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
-        let is_name = |name: &str, is_letter: fn(&char) -> bool| {
-            !name.is_empty() && name.chars().all(|letter| letter == '_' || is_letter(&letter))
-        };
-        braced.is_some_and(|name| is_name(name, char::is_ascii_alphanumeric))
-            || word.strip_prefix('$').is_some_and(|name| is_name(name, char::is_ascii_uppercase))
+    // With a quoted delimiter, a here-document has its `$` as it is written.
+    let mut delimiters = script.split("<<").skip(1).map(|rest| rest.trim_start_matches(['-', ' ']));
+    let expands = script.contains("<<")
+        && delimiters.all(|delimiter| delimiter.starts_with(char::is_alphabetic));
+    let comes_from_outside = |word: &str| {
+        let name = word.trim_start_matches(['$', '{']).trim_end_matches('}');
+        let [plain, braced] = [format!("${name}"), format!("${{{name}}}")];
+        // Any other mention may give the variable its value.
+        let uses = script.matches(&plain).count() + script.matches(&braced).count();
+        (word == plain || word == braced)
+            && name.chars().all(|letter| letter == '_' || letter.is_ascii_alphanumeric())
+            && script.matches(name).count() == uses
     };
     let value = value.replace(['"', '\''], "");
-    match value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) {
+    let is_filled_in = match value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) {
         Some(command) => {
-            command.split_whitespace().all(|word| ENCODING.contains(&word) || is_variable(word))
+            let mut words = command.split_whitespace();
+            words.all(|word| ENCODING.contains(&word) || comes_from_outside(word))
         }
-        None => is_variable(&value),
-    }
+        None => comes_from_outside(&value),
+    };
+    expands && is_filled_in
 }

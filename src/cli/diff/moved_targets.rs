@@ -7,10 +7,26 @@ use std::collections::BTreeSet;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::split;
 use countersign_project::config::{Config, DirectoryTarget};
-use countersign_project::environment_names::environment_in;
+use countersign_project::environment_names::is_variant_folder;
 use countersign_project::git::Difference;
 
 use super::targets::retain_targets;
+
+/// Directories that only sort a repository. Any other name may be that of a region, a cluster or a tenant.
+const SORTING_NAMES: [&str; 12] = [
+    "applications",
+    "apps",
+    "charts",
+    "deploy",
+    "deployments",
+    "helm",
+    "infra",
+    "infrastructure",
+    "k8s",
+    "kubernetes",
+    "kustomize",
+    "manifests",
+];
 
 /// Joins each target that only `before` has with its successor in `after`.
 pub(super) fn join(after: &mut Config, before: &mut Config, differences: &[Difference]) {
@@ -39,20 +55,22 @@ pub(super) fn join(after: &mut Config, before: &mut Config, differences: &[Diffe
     }
 }
 
-/// What a review assumes about a target that moves.
-pub(super) fn assumption(target: &DirectoryTarget) -> Option<String> {
-    let old = &target.moved_from.as_ref()?.path;
-    Some(format!("{}/ takes the place of {old}/ in the same cluster", target.path))
+/// What a review assumes about the targets that move, also if none of their objects changes.
+pub(super) fn assumptions(config: &Config) -> impl Iterator<Item = String> {
+    config.all_targets().filter_map(|(.., target)| {
+        let new = target.as_directory()?;
+        let old = &new.moved_from.as_ref()?.path;
+        Some(format!("{}/ takes the place of {old}/ in the same cluster", new.path))
+    })
 }
 
-/// Whether the directory keeps its name and its environment, and files of the old one arrive in the new one.
+/// Whether the path names the same application and place, and files of the old one arrive in the new one.
 fn is_move(old: &DirectoryTarget, new: &DirectoryTarget, differences: &[Difference]) -> bool {
     let [old_values, new_values] =
         [old, new].map(|target| target.helm.values.iter().map(|file| split(file).1));
     let is_alike = matches!(old.render, Some(Renderer::Kustomize | Renderer::Helm))
         && old.render == new.render
-        && split(old.path.as_str()).1 == split(new.path.as_str()).1
-        && environment_in(old.path.as_str()) == environment_in(new.path.as_str())
+        && telling_names(old).eq(telling_names(new))
         && old_values.eq(new_values);
     if !is_alike {
         return false;
@@ -63,4 +81,9 @@ fn is_move(old: &DirectoryTarget, new: &DirectoryTarget, differences: &[Differen
     let left = BTreeSet::from_iter(deleted.filter_map(|file| file.path.strip_prefix(&old_prefix)));
     let arrived = BTreeSet::from_iter(added.filter_map(|file| file.path.strip_prefix(&new_prefix)));
     !left.is_disjoint(&arrived)
+}
+
+fn telling_names(target: &DirectoryTarget) -> impl Iterator<Item = &str> {
+    let names = target.path.as_str().split('/');
+    names.filter(|name| !is_variant_folder(name) && !SORTING_NAMES.contains(name))
 }

@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use countersign_core::document::ids::Label;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
@@ -240,9 +241,9 @@ fn add_removed_targets(config: &mut Config, before: Config, orphans: &[String]) 
         if !has_lost_file || config.all_targets().any(|(.., other)| is_same_target(target, other)) {
             continue;
         }
-        let name = unique_name(name.as_str(), |name| {
-            config.all_targets().any(|(_, taken, _)| taken == name)
-        });
+        let is_taken = |name: &Label| config.all_targets().any(|(_, taken, _)| taken == name);
+        // Its path tells the reader more than a number behind the name of another target.
+        let name = unique_name(if is_taken(name) { &folder } else { name.as_str() }, is_taken);
         let targets = &mut config.environments.entry(environment.clone()).or_default().targets;
         targets.extend(name.map(|name| (name, target.clone())));
     }

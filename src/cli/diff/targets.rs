@@ -99,7 +99,6 @@ impl Discovered {
                     &plan.effect,
                     &self.files,
                 ));
-                diff.assumptions.extend(moved_targets::assumption(directory));
                 if directory.render == Some(Renderer::Helm) {
                     lone_charts.insert(directory.path.prefix());
                 } else if directory.render == Some(Renderer::Kustomize) {
@@ -112,6 +111,7 @@ impl Discovered {
                 }
             }
         }
+        diff.assumptions.extend(moved_targets::assumptions(&self.config));
         let has_entry_points = removed_targets::entry_points(&self.config).next().is_some();
         if has_entry_points && !lone_overlays.is_empty() {
             diff.assumptions.insert(format!(

@@ -35,6 +35,12 @@ fn a_pattern_gives_each_directory_an_artifact_with_its_name_in_lower_case() {
     assert!(unknown(&missing).contains("ExternalArtifact web-prod is not in Git"), "{missing:?}");
     let invalid = with_directories(&["Web/prod", "_old/prod"]).deploy(&roots);
     assert!(unknown(&invalid).contains("matches _old, which is no valid value"), "{invalid:?}");
+    for (directory, fault) in
+        [("web/prod", "two artifacts the name web-prod"), ("my_db/prod", "invalid name my_db-prod")]
+    {
+        let objects = with_directories(&["Web/prod", directory]).deploy(&roots);
+        assert!(unknown(&objects).contains(fault), "{objects:?}");
+    }
 }
 
 #[test]

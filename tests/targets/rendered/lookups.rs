@@ -7,8 +7,10 @@ const LOOKUP: &str = "{{ $found := lookup \"v1\" \"Secret\" \"shop\" \"db\" }}\n
 
 #[test]
 fn only_a_template_that_has_asked_the_cluster_is_excused() {
-    let helper =
-        format!("{{{{ define \"copy\" }}}}{LOOKUP}{{{{ $found.data.password }}}}{{{{ end }}}}");
+    let helper = format!(
+        "{{{{ define \"copy\" }}}}{LOOKUP}{{{{ $found.data.password }}}}{{{{ end }}}}
+{{{{ define \"search\" }}}}{LOOKUP}{{{{ if not $found.items }}}}{{{{ fail \"no controller\" }}}}{{{{ end }}}}{{{{ end }}}}"
+    );
     for (template, is_broken) in [
         (format!("{LOOKUP}{{{{ $found.data.password }}}}"), false),
         (
@@ -21,6 +23,13 @@ fn only_a_template_that_has_asked_the_cluster_is_excused() {
         (format!("{LOOKUP}{{{{ .Values.typo.size }}}}"), true),
         (format!("{LOOKUP}{{{{ required \"set it\" .Values.host }}}}"), true),
         (format!("{LOOKUP}{{{{ if }}}}"), true),
+        (format!("{LOOKUP}{{{{ index $found.data \"key\" | b64dec }}}}"), false),
+        ("{{ include \"search\" . }}".to_owned(), false),
+        (format!("{LOOKUP}{{{{ include \"tpyo\" . }}}}"), true),
+        (
+            format!("{LOOKUP}{{{{ if .Values.size }}}}{{{{ fail \"too small\" }}}}{{{{ end }}}}"),
+            true,
+        ),
         ("{{ fail \"never\" }}".to_owned(), true),
     ] {
         let root = application("path: chart");

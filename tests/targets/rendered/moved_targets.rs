@@ -23,15 +23,21 @@ fn a_chart_that_moves_keeps_the_alarm_for_what_it_loses() {
     ]);
     let text = review(&team, "git mv charts apps");
     assert!(!text.contains("to destroy") && !text.contains("web-2"), "{text}");
+    assert!(text.contains("Assumed: apps/web/ takes the place of charts/web/"), "{text}");
     let text = review(&team, "rm apps/web/templates/claim.yaml");
     assert!(text.starts_with("DATA-LOSS") && text.contains("Plan: 1 to destroy."), "{text}");
 }
 
 #[test]
 fn an_overlay_that_gives_way_to_another_name_or_to_two_is_deleted() {
-    for edit in ["git mv overlays/prod overlays/staging", "git mv overlays eu; cp -r eu us"] {
+    for edit in [
+        "git mv overlays/prod overlays/staging",
+        "git mv overlays eu",
+        "git mv overlays envs; cp -r envs k8s",
+    ] {
         let team = without_project(&FILES);
         let text = review(&team, edit);
         assert!(text.contains("1 to destroy") && !text.contains("takes the place"), "{text}");
+        assert!(!text.contains("prod-2"), "{text}");
     }
 }

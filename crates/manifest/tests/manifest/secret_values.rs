@@ -178,14 +178,22 @@ fn no_value_leaves_a_text_that_cannot_be_masked() {
             "{{{{- if .Values.on }}}}\nkind: Secret\nstringData:\n  password: {value}\n{{{{- end }}}}\n"
         )
     };
+    let script = |start: &str, delimiter: &str, value: &str| {
+        format!(
+            "{start}\nkubectl apply -f - <<{delimiter}\nkind: Secret\nstringData:\n  password: {value}\nEOF\n"
+        )
+    };
     let refused = [
         // Broken YAML, with a generator or a Secret.
         "secretGenerator:\n- literals: [password=canary\nresources: [\n".to_owned(),
         "kind: Secret\nstringData: {password: canary\n".to_owned(),
         template("canary"),
-        template("$uperCanary"),
-        template("${PASSWORD:-canary}"),
-        template("$(echo -n canary | base64)"),
+        template("$UPER_CANARY"),
+        script("", "'EOF'", "$UPER_CANARY"),
+        script("DB=canary", "EOF", "$DB"),
+        script(": ${DB:=canary}", "EOF", "${DB}"),
+        script("", "EOF", "${DB:-canary}"),
+        script("", "EOF", "$(echo -n canary | base64)"),
         "patches:\n- patch: |\n    kind: Secret\n    metadata: {name: db}\n    stringData: {a: canary}\n".to_owned(),
         "patchesStrategicMerge:\n- |\n  kind: Secret\n  data: {a: canary}\n".to_owned(),
         "patches:\n- target: {kind: Secret}\n  patch: '[{op: add, path: /data/a, value: canary}]'\n".to_owned(),
@@ -196,9 +204,9 @@ fn no_value_leaves_a_text_that_cannot_be_masked() {
     }
     let fine = [
         template("{{ .Values.password }}"),
-        template("$DB_PASSWORD"),
-        template("\"${password}\""),
-        template("$(echo -n \"$TOKEN\" | base64 -w0)"),
+        script("set -e", "EOF", "$DB_PASSWORD"),
+        script("", "-EOF", "\"${db}\""),
+        script("", "EOF", "$(echo -n \"$TOKEN\" | base64 -w0)"),
         "patches:\n- target: {kind: Secret}\n  patch: '[{op: remove, path: /data/a}]'\n".to_owned(),
         "patches:\n- path: secret-patch.yaml\n  target: {kind: Secret}\n".to_owned(),
         "patchesStrategicMerge: [secret.yaml]\n".to_owned(),

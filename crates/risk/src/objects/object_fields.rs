@@ -179,6 +179,16 @@ pub(crate) fn has_text(value: &Value, test: &dyn Fn(&str) -> bool) -> bool {
     all_strings(value).any(test)
 }
 
+/// Whether a text in an object uses a variable, as Kubernetes or a shell writes that. It may have a prefix.
+pub(crate) fn expands(object: &Value, variable: &str) -> bool {
+    let is_in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
+    has_text(object, &|text| {
+        let references = text.split('$').skip(1).map(|rest| rest.trim_start_matches(['(', '{']));
+        let mut names = references.filter_map(|rest| rest.split(|c| !is_in_name(c)).next());
+        names.any(|name| name.ends_with(variable))
+    })
+}
+
 /// The name and number of each port that a pod template declares.
 pub(crate) fn container_ports(template: &Value) -> impl Iterator<Item = (&str, i64)> {
     let ports = containers(template).flat_map(|container| list(container, "/ports"));

@@ -188,6 +188,10 @@ fn settings_that_decide_access_or_addresses_are_read() {
         .live("/ConfigMap/shop/flags", "/data", json!({"DB_HOST": "db"}))
         .update("/ConfigMap/shop/flags", "/data", json!({"HOST": "db"}));
     table.says(&renamed, "R~", "Deployment web loses the variable DB_HOST");
+    let args = json!(["--db=$(DB_HOST)"]);
+    let expanding =
+        renamed.live("apps/Deployment/shop/web", "/spec/template/spec/containers/0/args", args);
+    table.says(&expanding, "O~", "Deployment web still uses the variable DB_HOST");
     table.end();
 }
 

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::harness::{Table, Trial};
 use super::neighbors::{custom, folder};
 use super::repairs::{WEB, named, signed_row, with};
+use super::rows::object;
 
 const ROUTE: &str = "gateway.networking.k8s.io/HTTPRoute/shop/x";
 
@@ -26,6 +27,15 @@ fn a_certificate_may_lose_a_name_that_its_last_route_gives_up() {
         let alone = folder(objects.clone()).update_all(id, std::slice::from_ref(&kept));
         table.row("the route stays", &alone, "O~", ".");
         table.row("no user is known", &alone.clone().without(ROUTE), "O~", ".");
+        for (hosts, class) in [
+            (json!(["a.new.example"]), "R~"),
+            (json!(["*.example"]), "O~"),
+            (json!(["unknown--host"]), "O~"),
+            (json!([]), "O~"),
+        ] {
+            let edited = alone.clone().update(ROUTE, "/spec/hostnames", hosts.clone());
+            table.row(&hosts.to_string(), &edited, class, ".");
+        }
         let both = alone.delete(ROUTE);
         signed_row(&mut table, "the route goes", &both, "R~", ".");
         let other = named(route("b.old.example", 80), "other");
@@ -53,6 +63,14 @@ fn a_service_may_lose_a_port_that_its_last_user_gives_up() {
     let other_port = without_admin(&service, route("a.example", 8080));
     signed_row(&mut table, "the route has another port", &other_port, "R~", ".");
     table.row("no user is known", &other_port.clone().without(ROUTE), "O~", ".");
+    let hooks =
+        json!({"webhooks": [{"clientConfig": {"service": {"name": "api", "namespace": "shop"}}}]});
+    let webhook =
+        object("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", "", hooks);
+    table.row("a webhook names no port", &other_port.clone().with(webhook), "O~", ".");
+    let url = json!([{"name": "DB", "value": "postgres://api.shop.svc/db"}]);
+    let by_default = other_port.clone().live(WEB, "/spec/template/spec/containers/0/env", url);
+    table.row("a URL names no port", &by_default, "O~", ".");
     let apart = json!([{"name": "HOST", "value": "api"}, {"name": "PORT", "value": "9090"}]);
     let configured = other_port.live(WEB, "/spec/template/spec/containers/0/env", apart);
     table.row("a pod has its name and number", &configured, "O~", ".");
@@ -71,6 +89,9 @@ fn a_service_may_lose_a_port_that_its_last_user_gives_up() {
     let scraped =
         without_admin(&service, custom("monitoring.coreos.com/v1", "ServiceMonitor", spec));
     table.row("the monitor stays", &scraped, "O~", ".");
+    let spec = json!({"selector": {}, "endpoints": [{"port": "http"}]});
+    let of_other_port = custom("monitoring.coreos.com/v1", "ServiceMonitor", spec);
+    table.row("another port is scraped", &without_admin(&service, of_other_port), "O~", ".");
     let both = scraped.delete("monitoring.coreos.com/ServiceMonitor/shop/x");
     signed_row(&mut table, "the monitor goes", &both, "R~", ".");
     table.end();
@@ -83,15 +104,17 @@ fn a_host_that_becomes_a_variable_is_not_said_to_be_lost() {
         folder([route(old, 80)]).update(ROUTE, "/spec/hostnames", json!([new]))
     };
     for variable in ["shop.unknown--domain", "unknown--host", "${NAME}.acme.example"] {
-        signed_row(&mut table, variable, &edit("shop.acme.example", variable), "R?", ".");
-        signed_row(&mut table, variable, &edit(variable, "shop.acme.example"), "R?", ".");
+        signed_row(&mut table, variable, &edit("shop.acme.example", variable), "R~", ".");
+        signed_row(&mut table, variable, &edit(variable, "shop.acme.example"), "R~", ".");
     }
     for other in ["blog.unknown--domain", "unknown--name.other.example", "blog.acme.example"] {
         table.row(other, &edit("shop.acme.example", other), "O~", "exposure");
     }
+    let internal = edit("${APP}.internal.example", "${APP}.example");
+    table.row("both have the variable", &internal, "O~", "exposure");
     let two = json!(["unknown--one", "unknown--two"]);
     let further = folder([route("shop.acme.example", 80)]).update(ROUTE, "/spec/hostnames", two);
-    table.row("a further host", &further, "R?", "exposure");
+    table.row("a further host", &further, "R~", "exposure");
     table.end();
 }
 
@@ -109,9 +132,11 @@ fn an_alert_may_give_way_to_another_on_the_same_metrics() {
     };
     let outcome_of = |trial: Trial| trial.run().judged.pop_first().unwrap().1;
     for (expression, is_lost) in [
-        ("sum by (pod) (increase(errors_total{code=~\"5..\"}[1h] offset 5m)) > bool 10", false),
+        ("sum by (pod) (increase(errors_total{job=\"web\"}[1h] offset 5m)) > bool 10", false),
         ("rate(requests_total{job=\"errors_total\"}[5m]) > 1", true),
-        ("errors_total > 1 and maintenance == 0", true),
+        ("rate(errors_total{job=\"blog\"}[5m]) > 1", true),
+        ("errors_total{job=\"web\" > 1", true),
+        ("errors_total{job=\"web\"} > 1 and maintenance == 0", true),
     ] {
         let outcome = outcome_of(replaced(expression));
         let is_right = outcome.flags.is_empty() != is_lost && (is_lost || outcome.is_in_doubt());

@@ -77,6 +77,9 @@ fn the_first_reader_of_a_secret_misses_no_old_key() {
     );
     table.row("old reader, another value", &other_value, "O~", ".");
     signed_row(&mut table, "old reader, same value", &rename_key(old_reader.clone()), "R~", ".");
+    let args = "/spec/template/spec/containers/0/args";
+    let expanding = old_reader.clone().live(WEB, args, json!(["--client=$(client_id)"]));
+    table.row("old reader that names it", &rename_key(expanding), "O~", ".");
     let volumes = json!([{"name": "login", "secret": {"secretName": "login"}}]);
     let mounted = old_reader.live(WEB, "/spec/template/spec/volumes", volumes);
     table.row("old reader of files", &rename_key(mounted), "O~", ".");

@@ -2,17 +2,18 @@
 //!
 //! Source: source-watcher, `internal/controller/artifactgenerator_pathpattern.go`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
+use countersign_manifest::names::{is_label_value, is_subdomain};
 use regex::Regex;
 use serde_json::{Value, json};
 
 use super::source;
 use crate::gitops::application::Application;
 use crate::gitops::context::Context;
-use crate::gitops::failure::{Built, Failure};
+use crate::gitops::failure::{Blame, Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::pattern::fixed_part;
 use crate::gitops::tree::Tree;
@@ -82,21 +83,51 @@ pub(super) fn artifacts(
     for [home, name] in context.names_in_cluster(by, GENERATOR.1) {
         let reference = json!({"kind": GENERATOR.1, "namespace": home, "name": name});
         let Some(generator) = context.lookup(by, &reference, inputs) else { continue };
-        let directories = find_directories(context, by, &generator, &home, inputs);
-        for captures in inputs.tolerate(directories).unwrap_or_default() {
-            for (position, entry) in generator.list("spec/artifacts").iter().enumerate() {
-                all.push(Artifact {
-                    namespace: fill_in(entry.text_or("namespace", &home), &captures).to_lowercase(),
-                    name: fill_in(entry.text("name"), &captures).to_lowercase(),
-                    generator: Arc::clone(&generator),
-                    home: home.clone(),
-                    position,
-                    captures: captures.clone(),
-                });
-            }
-        }
+        let own = artifacts_of(context, by, &generator, &home, inputs);
+        all.extend(inputs.tolerate(own).unwrap_or_default());
     }
     all
+}
+
+/// The controller makes none of them if a single one has an invalid name or label.
+fn artifacts_of(
+    context: &Context<'_>,
+    by: &Application,
+    generator: &Arc<Value>,
+    home: &str,
+    inputs: &mut Inputs,
+) -> Built<Vec<Artifact>> {
+    let pattern = generator.text("spec/pathPattern");
+    let (mut all, mut names) = (Vec::new(), BTreeSet::new());
+    for captures in find_directories(context, by, generator, home, inputs)? {
+        for (position, entry) in generator.list("spec/artifacts").iter().enumerate() {
+            let namespace = fill_in(entry.text_or("namespace", home), &captures).to_lowercase();
+            let name = fill_in(entry.text("name"), &captures).to_lowercase();
+            let fault = if let Some(part) = captures.values().find(|part| !is_label_value(part)) {
+                Some(format!("matches {part}, which is no valid value of a label"))
+            } else if !is_subdomain(&name) {
+                Some(format!("gives an artifact the invalid name {name}"))
+            } else {
+                let is_new = names.insert((namespace.clone(), name.clone()));
+                (!is_new).then(|| format!("gives two artifacts the name {name}"))
+            };
+            if let Some(fault) = fault.filter(|_| !pattern.is_empty()) {
+                let (_, path) = pattern.split_once('/').unwrap_or_default();
+                inputs.record(context.local, fixed_part(path));
+                return Err(Failure::in_files(format!("the pathPattern {pattern} {fault}")));
+            }
+            let (generator, home) = (Arc::clone(generator), home.to_owned());
+            all.push(Artifact {
+                namespace,
+                name,
+                generator,
+                home,
+                position,
+                captures: captures.clone(),
+            });
+        }
+    }
+    Ok(all)
 }
 
 /// The artifact that `reference` names. `None` if no generator in Git makes it.
@@ -104,6 +135,7 @@ pub(super) fn find(
     context: &Context<'_>,
     by: &Application,
     reference: &Value,
+    inputs: &mut Inputs,
 ) -> Built<Option<Artifact>> {
     let namespace = reference.text_or("namespace", by.namespace());
     // An application reads nothing of the other generators.
@@ -112,7 +144,14 @@ pub(super) fn find(
         artifact.namespace == namespace && artifact.name == reference.text("name")
     });
     match (found, of_all.gaps.pop_first()) {
-        (None, Some(gap)) => Err(gap),
+        (None, Some(gap)) => {
+            inputs.extend(&of_all);
+            if gap.blame != Blame::Files {
+                // It may have any file of this repository.
+                inputs.record(context.local, "");
+            }
+            Err(gap)
+        }
         (found, _) => Ok(found),
     }
 }
@@ -136,14 +175,7 @@ fn find_directories(
         Some(Arc::new(json!(match_directories(&tree, pattern)?)))
     });
     let matches = matches.and_then(|all| serde_json::from_value(Value::clone(&all)).ok());
-    let directories: Vec<Captures> =
-        matches.ok_or_else(|| Failure::new(format!("{written} is not a valid pathPattern")))?;
-    match directories.iter().flat_map(BTreeMap::values).find(|part| !is_label_value(part)) {
-        Some(part) => Err(Failure::new(format!(
-            "the pathPattern {written} matches {part}, which is no valid value of a label"
-        ))),
-        None => Ok(directories),
-    }
+    matches.ok_or_else(|| Failure::new(format!("{written} is not a valid pathPattern")))
 }
 
 /// Splits `@alias/path` into the reference to its source, and the path.
@@ -176,13 +208,6 @@ fn match_directories(tree: &Tree, pattern: &str) -> Option<Vec<Captures>> {
         matches.push(parts.collect_map());
     }
     Some(matches)
-}
-
-fn is_label_value(text: &str) -> bool {
-    text.len() <= 63
-        && text.starts_with(|letter: char| letter.is_ascii_alphanumeric())
-        && text.ends_with(|letter: char| letter.is_ascii_alphanumeric())
-        && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
 }
 
 fn fill_in(template: &str, captures: &Captures) -> String {

@@ -73,8 +73,7 @@ pub(super) fn files(
 ) -> Built<Arc<Tree>> {
     let (engine, kind) = (context.engine, reference.text("kind"));
     if kind == generators::ARTIFACT
-        && let Some(generated) = generators::find(context, by, reference)
-            .inspect_err(|_| inputs.record(context.local, ""))?
+        && let Some(generated) = generators::find(context, by, reference, inputs)?
     {
         return generated::compose(context, by, &generated, inputs);
     }

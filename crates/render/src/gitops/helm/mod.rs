@@ -4,6 +4,7 @@ mod api_groups;
 mod builtin_apis;
 mod chart;
 mod default_version;
+mod failed_lookups;
 mod ignored_values;
 pub(super) mod probe;
 mod value_names;
@@ -25,7 +26,6 @@ pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 use countersign_project::config::HelmOptions;
 
 pub(super) use self::ignored_values::SharedValues;
-use super::RenderError;
 use super::engine::Engine;
 use super::failure::{Blame, Built, Failure};
 use super::git_crypt;
@@ -232,21 +232,6 @@ impl Engine {
         }
         let rendered = self.template(chart, release)?;
         Ok(with_apis.difference(&kinds_of(&self.objects(&rendered)?)).cloned().collect())
-    }
-
-    /// Adds the cause to an error of Helm, if the failing template has asked the cluster for something that
-    /// a build here cannot find. Such an error is no refusal.
-    pub(super) fn excuse_lookup(&self, invocation: &Invocation, error: RenderError) -> RenderError {
-        let RenderError::Failed { said, .. } = &error else { return error };
-        let mut copy = invocation.clone();
-        if !probe::isolate_failure(&mut copy.files, said) {
-            return error;
-        }
-        match self.invoke(&copy, "UTC").map(|_| None).or_else(probe::explain) {
-            Ok(Some(lookup)) => RenderError::NeedsCluster { lookup, said: said.clone() },
-            Ok(None) => error,
-            Err(fault) => fault,
-        }
     }
 
     /// Whether a chart fails with the name of an API that it asks for. The cluster may have what Git does not.

@@ -1,6 +1,6 @@
 //! Finds out whether a chart depends on what `helm template` cannot know: `lookup` and
 //! `.Release.Revision`. Many charts have them in branches that are not taken, so a copy in which they
-//! fail is rendered. Another copy finds every custom API that it asks for.
+//! fail is rendered. Other copies find every object or custom API that the chart asks for.
 
 use std::sync::LazyLock;
 
@@ -61,32 +61,17 @@ pub(in crate::gitops) fn make_lookups_fail(files: &mut Files) -> bool {
     is_changed
 }
 
-/// Turns loaded files into the copy whose lookups fail, and that renders only the templates in an error of Helm.
-/// Returns false if the error cannot come from a lookup.
-pub(in crate::gitops) fn isolate_failure(files: &mut Files, said: &str) -> bool {
-    let places = said.split(['(', ')', ' ', '"']).filter_map(|word| {
-        let mut parts = word.rsplit_once("/templates/")?.1.split(':');
-        Some((format!("/templates/{}", parts.next()?), parts.next()?.parse::<usize>().ok()?))
-    });
-    let places = Vec::from_iter(places);
-    let is_execution = said.contains("execution error at") || said.contains("executing \"");
-    if !is_execution || said.contains("at <.Values") || said.contains("at <$.Values") {
-        return false;
-    }
-    for (path, blob) in files.iter_mut().filter(|(path, _)| path.contains("/templates/")) {
-        let text = String::from_utf8_lossy(blob.loaded().unwrap_or_default()).into_owned();
-        match places.iter().find(|(file, _)| path.ends_with(file)) {
-            Some((_, number)) => {
-                let line = text.lines().nth(number.saturating_sub(1)).unwrap_or_default();
-                if line.contains("required ") && line.contains(".Values") {
-                    return false;
-                }
-            }
-            None if text.contains("define ") || text.contains("block ") => {}
-            None => *blob = Blob::new(String::new()),
+/// Turns loaded files into the copy in which each lookup finds an object without content.
+pub(in crate::gitops) fn make_lookups_succeed(files: &mut Files) {
+    // `coalesce` gives its first argument, and takes those of the lookup too.
+    const FOUND: &str = r#"${1}coalesce (dict "items" list "data" dict "spec" dict "status" dict "metadata" (dict "annotations" dict "labels" dict)) $2"#;
+    let Some(lookup) = LOOKUP.as_ref() else { return };
+    for blob in files.values_mut() {
+        let text = blob.loaded().and_then(|bytes| str::from_utf8(bytes).ok());
+        if let Some(text) = text.filter(|text| lookup.is_match(text)) {
+            *blob = Blob::new(lookup.replace_all(text, FOUND).into_owned());
         }
     }
-    make_lookups_fail(files)
 }
 
 /// Interprets the failure of the copy.

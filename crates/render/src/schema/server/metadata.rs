@@ -2,7 +2,9 @@
 
 use countersign_manifest::document::json::members;
 use countersign_manifest::document::operation::ResourceRef;
-use countersign_manifest::names::{LABEL_RULE, is_label, is_subdomain, validate_object_name};
+use countersign_manifest::names::{
+    LABEL_RULE, is_label, is_label_value, is_subdomain, validate_object_name,
+};
 
 use super::{Check, to_pointer};
 use crate::schema::hints::describe_value;
@@ -57,7 +59,7 @@ pub(super) fn check_labels(check: &mut Check<'_>, path: &str) {
         let written = value.as_str().unwrap_or_default();
         if !is_key(key) && !is_placeholder(key) {
             check.found.push(Mismatch::new(pointer, "is no valid key", KEY_RULE));
-        } else if !written.is_empty() && !is_word(written) && !is_placeholder(written) {
+        } else if !written.is_empty() && !is_label_value(written) && !is_placeholder(written) {
             let message = format!("{} is not valid", describe_value(value));
             check.found.push(Mismatch::new(pointer, message, VALUE_RULE));
         }
@@ -73,15 +75,7 @@ pub(super) fn is_port_name(name: &str) -> bool {
 
 fn is_key(key: &str) -> bool {
     match key.split_once('/') {
-        Some((domain, name)) => is_subdomain(domain) && is_word(name),
-        None => is_word(key),
+        Some((domain, name)) => is_subdomain(domain) && is_label_value(name),
+        None => is_label_value(key),
     }
-}
-
-fn is_word(text: &str) -> bool {
-    let is_alphanumeric = |c: char| c.is_ascii_alphanumeric();
-    text.len() <= 63
-        && text.starts_with(is_alphanumeric)
-        && text.ends_with(is_alphanumeric)
-        && text.chars().all(|c| is_alphanumeric(c) || matches!(c, '-' | '_' | '.'))
 }

@@ -32,6 +32,7 @@ pub(super) use net_effect::network_policies::port_covers;
 pub(super) use net_effect::renamed_access::is_built_in_role;
 pub(super) use net_effect::routes::{ingress_class, parallel_routes};
 pub(super) use net_effect::successors::{is_made_redundant, may_be_redundant};
+pub(super) use net_effect::variable_hosts::has_variable;
 pub(super) use rules::argo_project::matches_repository;
 pub use rules::culprits::dangerous_parts;
 pub(super) use rules::host_access::has_host_access;

@@ -15,8 +15,8 @@ use super::properties::binding_subjects;
 use super::{definitions, references, required_lists};
 use crate::objects::assessment::ChangeView;
 use crate::objects::object_fields::{
-    RBAC, container_ports, containers, isolates, list, members, number, target_port, template,
-    text, updated_account,
+    RBAC, container_ports, containers, expands, isolates, list, members, number, target_port,
+    template, text, updated_account,
 };
 
 /// Collects these facts for all changes.
@@ -182,9 +182,18 @@ fn variable_readers(graph: &Graph<'_>, change: &ChangeView<'_>, edges: &mut BTre
             text(all, source) == change.id.name && !is_set(format!("{}{key}", text(all, "/prefix")))
         })
     };
-    for use_of_it in graph.incoming(&change.id, &[edge_types::CONFIG, edge_types::SECRET]) {
-        let user = &use_of_it.from;
-        let pods = graph.node(user).and_then(|node| template(&user.group, &user.kind, node.after?));
+    let uses = graph.incoming(&change.id, &[edge_types::CONFIG, edge_types::SECRET]);
+    let readers = uses.iter().map(|Edge { from, .. }| {
+        (from, graph.node(from).and_then(|node| template(&from.group, &from.kind, node.after?)))
+    });
+    for (user, pods) in readers.clone() {
+        let mut expanded = removed.iter().filter(|key| {
+            pods.into_iter().flat_map(containers).any(|one| loses(one, key) && expands(one, key))
+        });
+        let label = expanded.next().map(|key| edge_label(edge_types::EXPANDS, key));
+        edges.extend(label.map(|label| edge(user, &change.id, &label)));
+    }
+    for (user, pods) in readers {
         let is_lost =
             |key: &&&str| pods.into_iter().flat_map(containers).any(|one| loses(one, key));
         let lost = Vec::from_iter(removed.iter().filter(is_lost));

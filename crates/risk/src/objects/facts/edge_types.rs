@@ -68,6 +68,8 @@ pub(crate) const PORT_NUMBER: &str = "port-number";
 pub(crate) const TARGET_PORT_LOST: &str = "target-port-lost";
 /// A workload takes all keys of a ConfigMap or Secret as variables.
 pub(crate) const VARIABLES: &str = "variables";
+/// From a workload whose command or variables have a removed key as `$(KEY)`.
+pub(crate) const EXPANDS: &str = "expands";
 /// A binding gives a role to the subject in the part.
 pub(crate) const HOLDER: &str = "holder";
 /// Another NetworkPolicy restricts the same pods in the direction in the part.
@@ -202,7 +204,7 @@ pub(crate) fn is_followed(by: &str, goes: bool) -> bool {
         | SLICE | SCALES | PINNED => goes,
         // Only classification rules use these.
         ADMITS_NAMESPACE | POLICY_NAMESPACE | CONTROLS | BACKEND_PORT | USES_LOST | PORT_NUMBER
-        | TARGET_PORT_LOST | VARIABLES | HOLDER | ISOLATED | IMMUTABLE | SCALE_PATH
+        | TARGET_PORT_LOST | VARIABLES | EXPANDS | HOLDER | ISOLATED | IMMUTABLE | SCALE_PATH
         | FIELDS_UNUSED | UNSELECTED | QUOTA_UNMET | QUOTA_EXCEEDED | OUTSIDE_RANGE
         | EVICTION_BLOCKED | REQUEST_MISSING | CLAIM_SHARED | RIVAL | TOKEN_NEEDED | PERMITS
         | SAME_OUTPUT | TWIN | INTRUDES | CANNOT_GROW | KEEPS | SHUT_OUT | LEVEL_BROKEN

@@ -26,8 +26,16 @@ pub(in crate::objects::class) fn align(before: &RoutingTable, after: &mut Routin
     !old_names.is_empty()
 }
 
-/// Whether `other` has what stands before the first variable of a host, and in the labels after its last.
+pub(in crate::objects) fn has_variable(host: &str) -> bool {
+    VARIABLE_STARTS.iter().any(|start| host.contains(start))
+}
+
+/// Whether `other` has no variable, and has what stands before the first variable of a host and in the labels
+/// after its last. With variables on both sides, what is edited around them is a real difference.
 fn may_be(host: &str, other: &str) -> bool {
+    if has_variable(other) {
+        return false;
+    }
     let first = VARIABLE_STARTS.iter().filter_map(|start| host.find(start)).min();
     let last = VARIABLE_STARTS.iter().filter_map(|start| host.rfind(start)).max();
     let Some((first, last)) = first.zip(last) else { return false };

@@ -17,7 +17,7 @@ struct Alert<'v> {
     name: &'v str,
     /// When it fires, and with which labels.
     condition: String,
-    /// The metrics that it watches.
+    /// The metrics that it watches, and the labels that it asks them for.
     metrics: BTreeSet<&'v str>,
 }
 
@@ -67,32 +67,38 @@ fn alerts(object: &Value) -> Vec<Alert<'_>> {
     found
 }
 
-/// The names in an expression of PromQL, without its functions, keywords and labels.
+/// The metrics in an expression of PromQL, and its matchers such as `job="db"`.
 fn metrics_in(expression: &str) -> BTreeSet<&str> {
     const BEFORE_LABELS: [&str; 6] =
         ["by", "group_left", "group_right", "ignoring", "on", "without"];
     const OPERATORS: [&str; 5] = ["and", "bool", "offset", "or", "unless"];
     let is_in_name = |letter: char| letter.is_ascii_alphanumeric() || "_:".contains(letter);
     let mut metrics = BTreeSet::new();
-    let mut rest = expression;
+    let mut rest = expression.trim_start();
     while let Some(first) = rest.chars().next() {
         let length = rest.find(|letter| !is_in_name(letter)).unwrap_or(rest.len());
         let (word, behind) = rest.split_at(length.max(first.len_utf8()));
-        let is_call = behind.trim_start().starts_with('(');
+        let behind = behind.trim_start();
+        let is_call = behind.starts_with('(');
+        // An aggregation may have its labels first, as in `sum by (job) (up)`.
+        let is_aggregation =
+            matches!(behind.split(|letter| !is_in_name(letter)).next(), Some("by" | "without"));
+        if first.is_ascii_alphabetic() && !is_call && !is_aggregation && !OPERATORS.contains(&word)
+        {
+            metrics.insert(word);
+        }
         let end_of_group = match first {
             '{' => Some('}'),
             '[' => Some(']'),
             '"' => Some('"'),
             _ => (is_call && BEFORE_LABELS.contains(&word)).then_some(')'),
         };
-        // An aggregation may have its labels first, as in `sum by (job) (up)`.
-        let next_word = behind.trim_start().split(|letter| !is_in_name(letter)).next();
-        let is_aggregation = matches!(next_word, Some("by" | "without"));
-        if first.is_ascii_alphabetic() && !is_call && !is_aggregation && !OPERATORS.contains(&word)
-        {
-            metrics.insert(word);
+        let (group, after_group) =
+            end_of_group.map_or(("", behind), |end| behind.split_once(end).unwrap_or_default());
+        if first == '{' {
+            metrics.extend(group.split(',').map(str::trim).filter(|matcher| !matcher.is_empty()));
         }
-        rest = end_of_group.and_then(|end| behind.split_once(end)).map_or(behind, |(_, rest)| rest);
+        rest = after_group.trim_start();
     }
     metrics
 }

@@ -93,8 +93,13 @@ fn gets_first_values(context: &RuleContext<'_>) -> bool {
 }
 
 /// Pods that take all keys as variables start without a removed one. Only the program knows whether it
-/// reads that name, so this is no alarm. If the value moves to another key it is still needed, and people sign.
+/// reads that name, so this is no alarm unless their manifest has it. If the value moves to another key it is still needed, and people sign.
 fn check_variables(context: &RuleContext<'_>, out: &mut Findings) {
+    if let Some(edge) = context.incoming(edge_types::EXPANDS).next() {
+        let (user, key) = (quote::object(&edge.from), quote::name(edge_types::part(&edge.by)));
+        let says = format!("{user} still uses the variable {key}, and loses it at its next start");
+        return out.add(OUTAGE, POSSIBLE, "config.variable-removed", says);
+    }
     let Some(reader) = context.incoming(edge_types::VARIABLES).next() else { return };
     let values =
         |object| DATA_FIELDS.iter().flat_map(move |field| members(object, &format!("/{field}")));

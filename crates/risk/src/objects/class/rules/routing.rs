@@ -77,9 +77,8 @@ fn check_update(context: &RuleContext<'_>, out: &mut Findings) {
         return out.add(OUTAGE, UNKNOWN, WAY_GONE, "has too many matches to compare");
     };
     if variable_hosts::align(&before, &mut after) {
-        let says = "may get another host: that depends on a variable whose value is not in Git";
-        out.add(DISRUPTIVE, UNKNOWN, "unknown.host", says);
-        out.mark_unexamined();
+        let says = "gets another host, unless a variable whose value is not in Git gives the same";
+        out.add(DISRUPTIVE, POSSIBLE, "traffic.variable-host", says);
         out.leave_to_people();
     }
     let [earlier, remaining] = Side::BOTH.map(|side| routes.shared(context.case, side));

@@ -7,9 +7,11 @@ use serde_json::Value;
 
 use super::Evidence;
 use crate::objects::assessment::ChangeView;
-use crate::objects::facts::graph::{Graph, Side};
+use crate::objects::class::has_variable;
+use crate::objects::facts::graph::Graph;
 use crate::objects::facts::required_lists;
-use crate::objects::object_fields::{has_text, id, strings, text};
+use crate::objects::object_fields::{has_text, id, list, strings, text};
+use crate::rules::pattern::glob;
 
 const GROUP: &str = "cert-manager.io";
 const PRODUCTION: &str = "https://acme-v02.api.letsencrypt.org/directory";
@@ -50,13 +52,24 @@ pub(super) fn unused_names(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option
     for name in old.difference(&new) {
         let end = name.trim_start_matches('*');
         graph.request(|lists| required_lists::mentions(lists, end.trim_start_matches('.')));
-        let [former, remaining] = Side::BOTH.map(|side| {
-            let mut others = graph.nodes.iter().filter(|node| *node.id != change.id);
-            others.find(|node| {
-                node.on(side).is_some_and(|object| has_text(object, &|text| text.contains(end)))
-            })
-        });
-        witness = Some(former.filter(|_| remaining.is_none())?.id);
+        let is_named = |text: &str| text.contains(end);
+        let is_covered = |text: &str| text.starts_with("*.") && glob(text, name);
+        let others = graph.nodes.iter().filter(|node| *node.id != change.id);
+        let mut new_objects = others.clone().filter_map(|node| node.after);
+        if new_objects.any(|object| has_text(object, &|text| is_named(text) || is_covered(text))) {
+            return None;
+        }
+        let mut former =
+            others.filter(|node| node.before.is_some_and(|old| has_text(old, &is_named)));
+        witness = Some(former.clone().next()?.id);
+        // A route without hosts serves all, and a variable may stand for the same name.
+        let may_keep_name = |user: &Value| {
+            (text(user, "/kind").ends_with("Route") && list(user, "/spec/hostnames").is_empty())
+                || has_text(user, &|text| has_variable(text) && !new.contains(text))
+        };
+        if former.any(|node| node.after.is_some_and(may_keep_name)) {
+            return None;
+        }
     }
     Some(Evidence::NamesUnused.edge(&change.id, witness?))
 }

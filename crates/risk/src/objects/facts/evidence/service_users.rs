@@ -8,10 +8,11 @@ use serde_json::Value;
 
 use super::Evidence;
 use crate::objects::assessment::ChangeView;
-use crate::objects::facts::graph::{Graph, Node};
+use crate::objects::facts::graph::{Graph, Node, Side};
+use crate::objects::facts::host_names::addresses;
 use crate::objects::facts::{edge_types, required_lists};
 use crate::objects::label_selector;
-use crate::objects::object_fields::{has_text, labels, list, number, protocol, text};
+use crate::objects::object_fields::{has_text, labels, list, members, number, protocol, text};
 
 const MONITOR: (&str, &str) = ("monitoring.coreos.com", "ServiceMonitor");
 
@@ -45,9 +46,10 @@ pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
         return None;
     }
     let key = |port| (number(port, "/port"), protocol(port));
-    let kept = Vec::from_iter(list(change.after, "/spec/ports").iter().map(key));
-    let ports = list(change.before, "/spec/ports");
-    let lost = Vec::from_iter(ports.iter().filter(|port| !kept.contains(&key(port))));
+    let new_ports = list(change.after, "/spec/ports");
+    let old_ports = list(change.before, "/spec/ports").iter();
+    let (kept, lost): (Vec<_>, Vec<_>) =
+        old_ports.partition(|old| new_ports.iter().any(|new| key(new) == key(old)));
     if lost.is_empty() {
         return None;
     }
@@ -55,49 +57,70 @@ pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
         required_lists::mentions(lists, &change.id.name);
         required_lists::add_kind(lists, MONITOR, "");
     });
-    let still_needs = |node: &Node<'_>, object: &Value| {
-        let mut ports = lost.iter();
-        ports.any(|port| uses_port(node, object, change, port) || mentions(object, change, port))
-    };
-    let mut others = graph.nodes.iter().filter(|node| *node.id != change.id);
-    if others.clone().any(|node| node.after.is_some_and(|object| still_needs(node, object))) {
-        return None;
+    let mut witness = None;
+    for node in graph.nodes.iter().filter(|node| *node.id != change.id) {
+        let [before, after] = Side::BOTH.map(|side| Use::of(node, node.on(side)?, change));
+        let is_served = match after {
+            None => true,
+            Some(Use::Address) => false,
+            Some(Use::Monitor(monitor)) => !lost.iter().any(|port| scrapes(monitor, port)),
+            Some(Use::Reference(user)) => has_any_port(user, &kept) && !has_any_port(user, &lost),
+        };
+        if !is_served {
+            return None;
+        }
+        // A monitor of another port says nothing about the clients of this one.
+        let is_witness = match before {
+            None | Some(Use::Address) => false,
+            Some(Use::Monitor(monitor)) => lost.iter().any(|port| scrapes(monitor, port)),
+            Some(Use::Reference(_)) => true,
+        };
+        witness = witness.or(is_witness.then_some(node.id));
     }
-    let witness = others.find(|node| {
-        node.before.is_some_and(|old| ports.iter().any(|port| uses_port(node, old, change, port)))
-    })?;
-    Some(Evidence::PortsUnused.edge(&change.id, witness.id))
+    Some(Evidence::PortsUnused.edge(&change.id, witness?))
 }
 
-/// Whether the texts of an object have a Service and the number of a port, as in two separate variables.
-fn mentions(object: &Value, service: &ChangeView<'_>, port: &Value) -> bool {
-    let digits = number(port, "/port").unwrap_or_default().to_string();
-    has_text(object, &|text| text.contains(service.id.name.as_str()))
-        && has_text(object, &|text| text.split(|c: char| !c.is_ascii_digit()).any(|n| n == digits))
+/// How an object uses a Service.
+enum Use<'v> {
+    /// It has the host name in a text. A client may choose the port by itself.
+    Address,
+    /// This ServiceMonitor selects the Service.
+    Monitor(&'v Value),
+    /// This object names the Service in a field, as a route or a webhook does.
+    Reference(&'v Value),
 }
 
-/// Whether an object scrapes a port of a Service, has its address, or names the two as a route does.
-fn uses_port(node: &Node<'_>, object: &Value, service: &ChangeView<'_>, port: &Value) -> bool {
-    let name = service.id.name.as_str();
-    if (node.id.group.as_str(), node.id.kind.as_str()) == MONITOR {
-        return selects(object, service.before) && scrapes(object, port);
+impl<'v> Use<'v> {
+    fn of(node: &Node<'_>, object: &'v Value, service: &ChangeView<'_>) -> Option<Self> {
+        if (node.id.group.as_str(), node.id.kind.as_str()) == MONITOR {
+            return selects(object, service.before).then_some(Self::Monitor(object));
+        }
+        let (namespace, name) = (&service.id.namespace, service.id.name.as_str());
+        let ports =
+            list(service.before, "/spec/ports").iter().filter_map(|port| number(port, "/port"));
+        let mut spellings = Vec::from_iter(ports.map(|port| format!("{name}:{port}")));
+        spellings.extend([format!("//{name}"), format!("@{name}"), format!("{name}.{namespace}")]);
+        let body = members(object, "").filter(|(field, _)| *field != "metadata");
+        let mut parts = body.flat_map(|(_, value)| walk(value));
+        let names_service = |part: &Value| {
+            ["/name", "/serviceName", "/host"].iter().any(|field| text(part, field) == name)
+        };
+        // The pods behind the Service, and other Services for them, have its name too.
+        if node.workload.is_none() && node.id.kind != "Service" && parts.any(names_service) {
+            return Some(Self::Reference(object));
+        }
+        let is_address = |text: &str| spellings.iter().any(|spelling| text.contains(spelling));
+        let calls = has_text(object, &is_address)
+            || addresses(node.id, object).iter().any(|address| address.service == service.id);
+        calls.then_some(Self::Address)
     }
-    let port_number = number(port, "/port").unwrap_or_default();
-    let is_address = |text: &str| {
-        let is_default_of_url =
-            matches!(port_number, 80 | 443) && text.contains(&format!("//{name}"));
-        is_default_of_url || (text.contains(name) && text.contains(&format!(":{port_number}")))
-    };
-    let spec = object.get("spec").unwrap_or(&Value::Null);
-    let names_service = |part: &Value| {
-        let fields = ["/name", "/serviceName", "/host"];
-        fields.iter().any(|field| text(part, field).split('.').next() == Some(name))
-    };
-    let is_port = |part: &Value| *part == port_number || Some(part) == port.get("name");
-    // The pods behind the Service, and other Services for them, have that name and port too.
-    let is_client = node.workload.is_none() && node.id.kind != "Service";
-    has_text(object, &is_address)
-        || (is_client && walk(spec).any(names_service) && walk(spec).any(is_port))
+}
+
+/// Whether an object has the number or the name of one of these ports.
+fn has_any_port(object: &Value, ports: &[&Value]) -> bool {
+    let mut spellings =
+        ports.iter().flat_map(|port| [port.get("port"), port.get("name")]).flatten();
+    spellings.any(|spelling| walk(object).any(|part| part == spelling))
 }
 
 fn is_exposed(service: &Value) -> bool {

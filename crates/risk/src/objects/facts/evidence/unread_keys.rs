@@ -12,7 +12,7 @@ use super::{Evidence, written_secrets};
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::required_lists;
-use crate::objects::object_fields::{has_text, list, members, text};
+use crate::objects::object_fields::{expands, has_text, list, members, text};
 
 pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let (old, new) = written_keys(change.before).zip(written_keys(change.after))?;
@@ -52,7 +52,9 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
         new.iter().any(|(name, source)| !old.contains_key(name) && old.get(key) == Some(source))
     };
     let takes_variables = |(_, object): &&(&Node<'_>, &Value)| {
-        !names_any(object, &lost) && takes_only_variables(object, &secret.name)
+        !names_any(object, &lost)
+            && !lost.iter().any(|key| expands(object, key))
+            && takes_only_variables(object, &secret.name)
     };
     let mut unserved = readers.iter().filter(|reader| !is_served(reader));
     let reader = unserved.clone().next()?.0;
