@@ -114,3 +114,26 @@ fn a_generator_that_searches_another_repository_is_not_named_for_a_folder_of_thi
     let text = review(&team, "git checkout -q .; sed -i s/one/two/ guards/a.yaml");
     assert!(text.contains("ApplicationSet argocd/guards"), "{text}");
 }
+
+#[test]
+fn the_files_of_a_test_suite_are_text_but_an_environment_called_test_is_built() {
+    let assertion = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec:\n  (replicas > `1`): true\n";
+    let team = without_project(&[
+        ("app/kustomization.yaml", "namePrefix: shop-\nresources: [a.yaml]\n"),
+        ("app/a.yaml", &config_map("a")),
+        ("app/test/chainsaw-test.yaml", "apiVersion: chainsaw.kyverno.io/v1alpha1\nkind: Test\n"),
+        ("app/test/claim.yaml", CLAIM),
+        ("wiki/e2e/chainsaw-test.yaml", "apiVersion: chainsaw.kyverno.io/v1alpha1\nkind: Test\n"),
+        ("wiki/e2e/kustomization.yaml", "namePrefix: tried-\nresources: [claim.yaml]\n"),
+        ("wiki/e2e/claim.yaml", CLAIM),
+        ("envs/test/kustomization.yaml", "namePrefix: test-\nresources: [claim.yaml]\n"),
+        ("envs/test/claim.yaml", CLAIM),
+    ]);
+    team.write("app/test/ready.yaml", assertion);
+    let text = review(&team, "sed -i s/uploads/pictures/ app/test/claim.yaml wiki/e2e/claim.yaml");
+    assert!(text.contains("pictures") && text.contains("(replicas > `1`)"), "{text}");
+    assert!(!text.contains("DATA-LOSS") && !text.contains("WILL NOT APPLY"), "{text}");
+
+    let text = review(&team, "sed -i s/uploads/pictures/ envs/test/claim.yaml");
+    assert!(text.contains("DATA-LOSS") && text.contains("test-uploads"), "{text}");
+}

@@ -133,6 +133,7 @@ impl BuildSearch {
         let scope = scope.trim_end_matches('/');
         let is_candidate = |folder: &str| {
             is_within(folder, scope)
+                && (folder == scope || !files.is_in_test_suite(folder))
                 && (self.includes_samples
                     || !is_sample(folder.get(scope.len()..).unwrap_or_default()))
         };

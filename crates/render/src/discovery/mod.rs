@@ -4,6 +4,7 @@ pub mod builds;
 mod charts;
 pub mod names;
 pub mod repository;
+pub(crate) mod test_suites;
 mod undeclared;
 
 pub use self::undeclared::Undeclared;

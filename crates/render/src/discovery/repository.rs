@@ -99,6 +99,11 @@ impl RepositoryFiles {
         self.paths.contains(path)
     }
 
+    /// Whether a file or folder belongs to the tests of Chainsaw or Kyverno.
+    pub fn is_in_test_suite(&self, path: &str) -> bool {
+        super::test_suites::definitions_above(path).any(|definition| self.contains(&definition))
+    }
+
     /// The project's path, each segment followed by `/`.
     pub fn prefix(&self) -> &str {
         &self.prefix

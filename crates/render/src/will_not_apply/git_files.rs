@@ -10,6 +10,8 @@ use countersign_project::git::{Entry, ObjectId, Repository};
 use countersign_project::workflow_error::WorkflowError;
 use serde_json::Value;
 
+use crate::discovery::test_suites;
+
 /// The repository after a change. All targets share it, and nothing is read until one asks.
 pub struct GitFiles {
     repository: Repository,
@@ -79,6 +81,14 @@ impl GitFiles {
             Kustomization { path: path.clone(), text, value }
         });
         Ok(kustomizations.collect())
+    }
+
+    /// Whether a file belongs to the tests of Chainsaw or Kyverno.
+    pub(super) fn is_in_test_suite(&self, path: &str) -> Result<bool, WorkflowError> {
+        let definitions: Vec<String> = test_suites::definitions_above(path).collect();
+        let Some(outermost) = definitions.last() else { return Ok(false) };
+        let entries = self.repository.tree(&self.tree, Some(split(outermost).0))?;
+        Ok(entries.iter().any(|entry| definitions.contains(&entry.path)))
     }
 
     /// The texts of the manifests that may have a custom resource definition.

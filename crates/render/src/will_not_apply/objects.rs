@@ -68,7 +68,8 @@ pub(super) fn find(
     }
     effect.changes.iter().try_for_each(|change| examiner.examine_identities(change))?;
     for file in &sources.files {
-        let is_unrendered = lacks_objects && may_be_unrendered(effect, &file.path);
+        let is_unrendered =
+            lacks_objects && may_be_unrendered(effect, &file.path) && !sources.is_of_test(file)?;
         // A plan has no values of Secrets, so those are always examined in their sources.
         if is_unrendered || file.mentions("stringData") {
             examiner.examine_file(file, is_unrendered)?;

@@ -135,6 +135,11 @@ impl<'o> Sources<'o> {
         })
     }
 
+    /// Whether a file is an input or an assertion of a test, which need not be a valid object.
+    pub(super) fn is_of_test(&self, file: &SourceFile) -> Result<bool, WorkflowError> {
+        self.repository.map_or(Ok(false), |repository| repository.is_in_test_suite(&file.path))
+    }
+
     /// The paths that the kustomizations above the edited files list as patches; `None` if there is
     /// no such kustomization.
     pub(super) fn patch_files(&self) -> Result<Option<BTreeSet<String>>, WorkflowError> {

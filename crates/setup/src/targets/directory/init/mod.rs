@@ -77,6 +77,12 @@ impl Search<'_> {
         has_unseen && !is_left_out && !survey.reaches_within(&folder)
     }
 
+    /// Whether a folder of the project belongs to a test suite, and the user has not named one.
+    fn is_in_test_suite(&self, folder: &str) -> bool {
+        self.named.is_none()
+            && self.files.is_in_test_suite(&format!("{}{folder}", self.files.prefix()))
+    }
+
     fn builds(&self) -> Vec<Build> {
         // Only a build shows what an edit of a list takes away, or that a list names a deleted file.
         let builds_lists = self.changed.iter().any(|path| {
@@ -111,7 +117,7 @@ pub(crate) fn find(search: &Search<'_>) -> Result<Folders, WorkflowError> {
     let mut folders = plain_folders::find(search, &inventory, &builds, &mut reasons);
     if search.named.is_none() {
         builds.retain(|build| !is_retired(build.path.as_str()));
-        folders.retain(|folder| !is_retired(folder));
+        folders.retain(|folder| !is_retired(folder) && !search.is_in_test_suite(folder));
     }
 
     let is_named = search.named.is_some() && folders.len() + builds.len() == 1;

@@ -122,6 +122,7 @@ fn beside_other_targets(
             !folder.is_empty() && !is_sample(below) && !is_of_samples
         })
         .filter(|folder| search.is_apart(folder) && !is_in_module(folder))
+        .filter(|folder| !search.is_in_test_suite(folder))
         .filter_map(|folder| ancestors(folder).take_while(is_free).take_while(has_no_module).last())
         .filter(|folder| !is_left_out(split(folder).0))
         .collect();
