@@ -1,6 +1,7 @@
 //! Pairs a deletion and a creation that are nearly equal into a rename, and the two generations of a
 //! generated ConfigMap or Secret into an update.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::slice;
 use std::sync::Arc;
@@ -86,13 +87,15 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
                 && (renaming.has_unrelated_names()
                     || renaming.has_other_subject(old_values, new_values));
             if similarity >= MIN_SIMILARITY && !is_unrelated {
+                let keeps_namespace = old.id.namespace == new.id.namespace;
                 let rank =
-                    (similarity, old.id.namespace == new.id.namespace, renaming.common_words());
-                candidates.push((std::cmp::Reverse(rank), *old_position, *new_position));
+                    Rank { similarity, keeps_namespace, common_words: renaming.common_words() };
+                candidates.push((Reverse(rank), *old_position, *new_position));
             }
         }
     }
     candidates.sort_unstable();
+    drop_guessed_moves(&mut candidates);
 
     let mut slots: Vec<Option<ObjectChange>> = objects.into_iter().map(Some).collect();
     for (_, old_position, new_position) in candidates {
@@ -104,6 +107,29 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
         }
     }
     slots.into_iter().flatten().collect()
+}
+
+/// How well two objects fit. An earlier field counts more.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    similarity: usize,
+    keeps_namespace: bool,
+    common_words: usize,
+}
+
+/// Each namespace may have its own copy of an object. If several fit equally well, nothing says which has moved
+/// where. A candidate has the positions of the deletion and of the creation.
+fn drop_guessed_moves(candidates: &mut Vec<(Reverse<Rank>, usize, usize)>) {
+    let mut partners = BTreeMap::<_, usize>::new();
+    for &(rank, old, new) in candidates.iter() {
+        for position in [old, new] {
+            *partners.entry((rank, position)).or_default() += 1;
+        }
+    }
+    candidates.retain(|&(rank, old, new)| {
+        let is_only_choice = |position| partners.get(&(rank, position)) == Some(&1);
+        rank.0.keeps_namespace || (is_only_choice(old) && is_only_choice(new))
+    });
 }
 
 /// What the generations of a generated ConfigMap or Secret have in common.
@@ -240,7 +266,10 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
         parts.push(Part::Note([vec![Span::text(start)], names].concat()));
     }
     if parts.is_empty() && omitted.is_empty() {
-        parts.push(Part::Note(vec![Span::text("Only names differ.")]));
+        let is_move = old.id.name == new.id.name && old.id.namespace != new.id.namespace;
+        let note =
+            if is_move { "It is the same in another namespace." } else { "Only names differ." };
+        parts.push(Part::Note(vec![Span::text(note)]));
     }
 
     let description = &mut old.description;

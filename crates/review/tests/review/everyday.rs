@@ -232,6 +232,18 @@ fn similar_objects_for_different_things_are_no_rename() {
 }
 
 #[test]
+fn copies_in_several_namespaces_are_not_said_to_move() {
+    let copy = json!({"metadata": {"name": "x"}, "spec": {"group": "contractors"}});
+    let id = |namespace: &str| format!("example.com/Grant/{namespace}/access");
+    let gone = |at| change(&id(at), json!(["delete"]), "mutating", copy.clone(), json!(null));
+    let new = |at| change(&id(at), json!(["create"]), "additive", json!(null), copy.clone());
+    let text = text_of(&[gone("shop"), new("wiki")]);
+    assert!(text.contains("-/+") && text.contains("the same in another namespace"), "{text}");
+    let text = text_of(&[gone("shop"), new("argocd"), new("wiki")]);
+    assert!(!text.contains("-/+"), "{text}");
+}
+
+#[test]
 fn a_withheld_file_of_values_has_no_diff_that_leaves_the_machine() {
     let mut declared = DeclaredSecrets::default();
     declared.withhold(vec!["chart/values.yaml".to_owned()]);
