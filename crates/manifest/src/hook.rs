@@ -29,6 +29,11 @@ pub fn is_made_anew(object: &Value) -> bool {
     })
 }
 
+/// Whether the cluster deletes a Job some time after it has finished, as it does with most hooks.
+pub fn expires(object: &Value) -> bool {
+    object.pointer("/spec/ttlSecondsAfterFinished").is_some()
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

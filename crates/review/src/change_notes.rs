@@ -169,7 +169,9 @@ pub(super) fn object(
         line.extend(pointers(&change.replace_paths, detail));
         line.push(Span::text(behind));
         notes.push(line);
-        if is_left_to_deployer && !Cause::of(&change.before).is_some_and(Cause::creates_anew) {
+        let goes_anyway = Cause::of(&change.before).is_some_and(Cause::creates_anew)
+            || hook::expires(&change.before);
+        if is_left_to_deployer && !goes_anyway {
             notes.push(vec![Span::text(REPLACED_BY_DEPLOYER)]);
         }
     }

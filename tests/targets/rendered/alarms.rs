@@ -427,3 +427,28 @@ metadata: {name: storefront-for-customers, namespace: shop}\nspec: {parentRefs: 
     let first = review.lines().next().unwrap();
     assert!(first.starts_with("EXPOSURE") && first.ends_with("1 more change."), "{review}");
 }
+
+#[test]
+fn nobody_has_to_delete_a_job_that_expires() {
+    let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: sync, namespace: shop}
+spec: {ttlSecondsAfterFinished: 60, template: {spec: {restartPolicy: Never, containers: [{name: a, image: 'a:1'}]}}}\n";
+    let team = without_project(&[("app/job.yaml", job)]);
+    let text = team.ok("sed -i s/a:1/a:2/ app/job.yaml; cs -q diff");
+    assert!(text.contains("Must be recreated") && !text.contains("deleted first"), "{text}");
+}
+
+#[test]
+fn a_pod_on_the_network_of_its_node_is_no_endpoint_of_cilium() {
+    let pod = |name: &str, is_on_host: bool| {
+        format!(
+            "---\napiVersion: v1\nkind: Pod\nmetadata: {{name: {name}, namespace: shop}}\n\
+             spec: {{hostNetwork: {is_on_host}, containers: [{{name: a, image: 'a:1'}}]}}\n"
+        )
+    };
+    let policy = "apiVersion: cilium.io/v2\nkind: CiliumNetworkPolicy\nmetadata: {name: out, namespace: shop}
+spec: {endpointSelector: {}, egress: [{toEntities: [all]}]}\n";
+    let pods = pod("web", false) + &pod("exporter", true);
+    let team = without_project(&[("app/pods.yaml", &pods), ("app/policy.yaml", policy)]);
+    let text = team.ok("sed -i s/all/host/ app/policy.yaml; cs -q diff");
+    assert!(text.contains("Pod shop/web") && !text.contains("exporter"), "{text}");
+}

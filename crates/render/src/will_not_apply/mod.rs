@@ -93,7 +93,7 @@ impl Origin {
         let object = &*change.after;
         Cause::of(&change.before).is_some_and(Cause::creates_anew)
             || hook::is_made_anew(object)
-            || object.pointer("/spec/ttlSecondsAfterFinished").is_some()
+            || hook::expires(object)
             || forces_replacement(object)
             || self.report.forced.contains(&path_of(object))
     }

@@ -93,6 +93,19 @@ fn a_secret_may_go_with_its_reader_or_get_another_writer() {
 }
 
 #[test]
+fn a_copy_from_vault_may_go_with_its_reader() {
+    let mut table = Table::default();
+    let reader = deployment("x", json!({"volumes": [{"secret": {"secretName": "login"}}]}));
+    let spec = json!({"destination": {"name": "login", "create": true}});
+    let copy = custom("secrets.hashicorp.com/v1beta1", "VaultStaticSecret", spec);
+    let deleted =
+        directory([reader, copy]).delete("secrets.hashicorp.com/VaultStaticSecret/shop/x");
+    table.row("alone", &deleted, "O~", ".");
+    table.row("with its reader", &deleted.delete(WORKLOAD), "M~", ".");
+    table.end();
+}
+
+#[test]
 fn nobody_misses_a_role_without_rules() {
     let mut table = Table::default();
     let role = "rbac.authorization.k8s.io/Role/shop/x";

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
+use serde_json::Value;
 
 use super::declared_links::edge;
 use super::graph::{Graph, Node, Side, wildcard_id};
@@ -13,9 +14,10 @@ use super::selections::RequiredSelections;
 use super::{Coverage, edge_types, required_lists};
 use crate::objects::blast_radius::{self, GraphQueries, MAX_DEPENDENTS, Walk};
 use crate::objects::label_selector;
+use crate::objects::object_fields::{is_true_at, template};
 use crate::objects::observed::FolderContents;
 use crate::rules::format::Managed;
-use crate::rules::pattern::FieldPattern;
+use crate::rules::pattern::{FieldPattern, Found};
 
 /// Walks from `starts`, the changes that cause an outage or worse. The result is empty if the
 /// ordinary walk finds the same.
@@ -69,11 +71,21 @@ fn selected<'a>(graph: &Graph<'a>, node: &Node<'_>, path: &FieldPattern) -> Vec<
         let (Some(object), Some(pods)) = (node.on(side), other.pod_labels(side)) else {
             return false;
         };
+        // Cilium makes no endpoint of a pod that shares the network of its node.
+        let is_on_host = other.on(side).is_some_and(|own| uses_host_network(other.id, own));
+        let applies = |one: &Found<'_>| {
+            label_selector::matches(one.value, pods)
+                && !(is_on_host && one.parent.get("endpointSelector").is_some())
+        };
         let selectors = path.find(object);
-        selectors.is_empty() || selectors.iter().any(|one| label_selector::matches(one.value, pods))
+        selectors.is_empty() || selectors.iter().any(applies)
     };
     let near = graph.nodes.iter().filter(|n| namespace.is_empty() || n.id.namespace == *namespace);
     near.filter(|other| Side::BOTH.iter().any(|side| selects(other, *side))).map(|n| n.id).collect()
+}
+
+fn uses_host_network(id: &ResourceId, workload: &Value) -> bool {
+    template(&id.group, &id.kind, workload).is_some_and(|pod| is_true_at(pod, "/spec/hostNetwork"))
 }
 
 fn managed<'a>(

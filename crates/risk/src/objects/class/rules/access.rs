@@ -54,7 +54,7 @@ fn flag_new_permissions(
         // The accounts of a system namespace control the cluster.
         let is_confined = reach == Reach::Namespace && !super::metadata::is_system(context);
         let place = if is_confined { " in its namespace" } else { "" };
-        let verb = if widened.known_takeover(reach).is_some() { "is" } else { "may be" };
+        let verb = if widened.is_known_takeover() { "is" } else { "may be" };
         let says = format!("may {permission}, which {verb} enough to take over{place}");
         out.flag(Flag::Escalation, rule, says);
         out.flags(&[Flag::Privilege]);

@@ -149,6 +149,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "ingressclass.delete",
             "other-operators.item-deleted",
             "other-operators.sealed-deleted",
+            "other-operators.vault-copy-deleted",
             "priorityclass.delete",
             "runtimeclass.delete",
             "secret.withdrawn",
@@ -173,6 +174,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "external-secrets.secret-deleted",
             "other-operators.item-deleted",
             "other-operators.sealed-deleted",
+            "other-operators.vault-copy-deleted",
             "secret.withdrawn",
         ],
         // The rule for roles asks for it, so that its sentence keeps the lost permission.

@@ -57,11 +57,13 @@ impl Reach {
 impl AddedPermissions {
     /// The first that is enough to take over. Applications read their own Secrets by name all the time.
     pub(super) fn takeover(&self, reach: Reach) -> Option<&String> {
-        self.known_takeover(reach).or(self.uncertain.as_ref())
+        let named_secret = self.named_secret.as_ref().filter(|_| reach == Reach::Wide);
+        self.escalation.as_ref().or(named_secret).or(self.uncertain.as_ref())
     }
 
-    pub(super) fn known_takeover(&self, reach: Reach) -> Option<&String> {
-        self.escalation.as_ref().or(self.named_secret.as_ref().filter(|_| reach == Reach::Wide))
+    /// Whether that is known. It is not for a Secret with a given name, which may hold anything.
+    pub(super) fn is_known_takeover(&self) -> bool {
+        self.escalation.is_some()
     }
 
     fn add(&mut self, escalates: bool, describe: impl Fn() -> String) {
@@ -384,7 +386,7 @@ mod tests {
             let rule = json!({"apiGroups": [RBAC], "resources": ["roles"], "verbs": [verb]});
             let added = added_permissions(&[], &[rule]);
             assert!(added.takeover(Reach::Wide).is_some());
-            assert_eq!(added.known_takeover(Reach::Wide).is_some(), is_known, "{verb}");
+            assert_eq!(added.is_known_takeover(), is_known, "{verb}");
         }
     }
 
@@ -404,9 +406,7 @@ mod tests {
         let rules =
             [json!({"apiGroups": ["shop.example"], "resources": ["*"], "verbs": ["create"]})];
         let added = added_permissions(&[], &rules);
-        assert!(
-            added.takeover(Reach::Wide).is_some() && added.known_takeover(Reach::Wide).is_none()
-        );
+        assert!(added.takeover(Reach::Wide).is_some() && !added.is_known_takeover());
     }
 
     #[test]

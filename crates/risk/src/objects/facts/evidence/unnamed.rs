@@ -31,10 +31,11 @@ const NAMED_BY_USERS: [&str; 11] = [
 ];
 
 /// Types that write a Secret, which a program may also find by a label or a default name.
-const SECRET_WRITERS: [&str; 3] = [
+const SECRET_WRITERS: [&str; 4] = [
     "bitnami.com/SealedSecret",
     "external-secrets.io/ExternalSecret",
     "onepassword.com/OnePasswordItem",
+    "secrets.hashicorp.com/VaultStaticSecret",
 ];
 
 /// Labels and annotations that only say where an object comes from.
