@@ -202,11 +202,15 @@ fn is_filled_in_by_shell(value: &str, script: &str) -> bool {
     let comes_from_outside = |word: &str| {
         let name = word.trim_start_matches(['$', '{']).trim_end_matches('}');
         let [plain, braced] = [format!("${name}"), format!("${{{name}}}")];
+        let uses = |text: &str| text.matches(&plain).count() + text.matches(&braced).count();
+        let key = format!("{name}: ");
+        let is_own_key = |line: &&str| line.trim_start().starts_with(&key) && uses(line) > 0;
         // Any other mention may give the variable its value.
-        let uses = script.matches(&plain).count() + script.matches(&braced).count();
-        (word == plain || word == braced)
+        let harmless = uses(script) + script.lines().filter(is_own_key).count();
+        // A password may begin with `$` too, so a name without braces has no small letters.
+        (word == braced || (word == plain && !name.contains(char::is_lowercase)))
             && name.chars().all(|letter| letter == '_' || letter.is_ascii_alphanumeric())
-            && script.matches(name).count() == uses
+            && script.matches(name).count() == harmless
     };
     let value = value.replace(['"', '\''], "");
     let is_filled_in = match value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) {

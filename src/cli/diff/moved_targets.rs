@@ -9,6 +9,7 @@ use countersign_manifest::kustomization::split;
 use countersign_project::config::{Config, DirectoryTarget};
 use countersign_project::environment_names::is_variant_folder;
 use countersign_project::git::Difference;
+use countersign_render::discovery::repository::ancestors;
 
 use super::targets::retain_targets;
 
@@ -83,7 +84,12 @@ fn is_move(old: &DirectoryTarget, new: &DirectoryTarget, differences: &[Differen
     !left.is_disjoint(&arrived)
 }
 
+/// The directory itself, and those above it that do not only sort. In `clusters/infra`, that is a cluster.
 fn telling_names(target: &DirectoryTarget) -> impl Iterator<Item = &str> {
-    let names = target.path.as_str().split('/');
-    names.filter(|name| !is_variant_folder(name) && !SORTING_NAMES.contains(name))
+    let path = target.path.as_str();
+    ancestors(path).filter_map(move |folder| {
+        let (above, name) = split(folder);
+        let only_sorts = is_variant_folder(name) || SORTING_NAMES.contains(&name);
+        (folder == path || is_variant_folder(split(above).1) || !only_sorts).then_some(name)
+    })
 }

@@ -30,6 +30,15 @@ fn only_a_template_that_has_asked_the_cluster_is_excused() {
             format!("{LOOKUP}{{{{ if .Values.size }}}}{{{{ fail \"too small\" }}}}{{{{ end }}}}"),
             true,
         ),
+        (
+            format!("{LOOKUP}{{{{ required \"no user\" ($found.data | default dict).user }}}}"),
+            false,
+        ),
+        (
+            format!("{LOOKUP}{{{{ if not $found.items }}}}\n{{{{ fail \"none\" }}}}{{{{ end }}}}"),
+            false,
+        ),
+        (format!("{LOOKUP}{{{{ if not $found }}}}{{{{ .Values.typo.id }}}}{{{{ end }}}}"), true),
         ("{{ fail \"never\" }}".to_owned(), true),
     ] {
         let root = application("path: chart");

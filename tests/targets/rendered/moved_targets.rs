@@ -41,3 +41,13 @@ fn an_overlay_that_gives_way_to_another_name_or_to_two_is_deleted() {
         assert!(!text.contains("prod-2"), "{text}");
     }
 }
+
+#[test]
+fn a_cluster_may_have_the_name_of_a_directory_that_sorts() {
+    let team = without_project(&[
+        ("clusters/infra/web/kustomization.yaml", "namePrefix: a-\nresources: [claim.yaml]\n"),
+        ("clusters/infra/web/claim.yaml", CLAIM),
+    ]);
+    let text = review(&team, "git mv clusters/infra clusters/apps");
+    assert!(text.contains("1 to destroy") && !text.contains("takes the place"), "{text}");
+}

@@ -128,6 +128,7 @@ fn the_files_of_a_test_suite_are_text_but_an_environment_called_test_is_built() 
         ("wiki/e2e/claim.yaml", CLAIM),
         ("envs/test/kustomization.yaml", "namePrefix: test-\nresources: [claim.yaml]\n"),
         ("envs/test/claim.yaml", CLAIM),
+        ("envs/test/chainsaw-test.yaml", "apiVersion: chainsaw.kyverno.io/v1alpha1\nkind: Test\n"),
     ]);
     team.write("app/test/ready.yaml", assertion);
     let text = review(&team, "sed -i s/uploads/pictures/ app/test/claim.yaml wiki/e2e/claim.yaml");

@@ -190,6 +190,8 @@ fn no_value_leaves_a_text_that_cannot_be_masked() {
         template("canary"),
         template("$UPER_CANARY"),
         script("", "'EOF'", "$UPER_CANARY"),
+        script("", "EOF", "$uperCanary"),
+        script("  DB: canary", "EOF", "$DB"),
         script("DB=canary", "EOF", "$DB"),
         script(": ${DB:=canary}", "EOF", "${DB}"),
         script("", "EOF", "${DB:-canary}"),
@@ -204,6 +206,7 @@ fn no_value_leaves_a_text_that_cannot_be_masked() {
     }
     let fine = [
         template("{{ .Values.password }}"),
+        script("", "EOF", "$A\n  DB_USER: $DB_USER"),
         script("set -e", "EOF", "$DB_PASSWORD"),
         script("", "-EOF", "\"${db}\""),
         script("", "EOF", "$(echo -n \"$TOKEN\" | base64 -w0)"),

@@ -99,7 +99,7 @@ impl RepositoryFiles {
         self.paths.contains(path)
     }
 
-    /// Whether a file or folder belongs to the tests of Chainsaw or Kyverno.
+    /// Whether a file or folder belongs to the tests of Chainsaw.
     pub fn is_in_test_suite(&self, path: &str) -> bool {
         super::test_suites::definitions_above(path).any(|definition| self.contains(&definition))
     }

@@ -83,7 +83,7 @@ impl GitFiles {
         Ok(kustomizations.collect())
     }
 
-    /// Whether a file belongs to the tests of Chainsaw or Kyverno.
+    /// Whether a file belongs to the tests of Chainsaw.
     pub(super) fn is_in_test_suite(&self, path: &str) -> Result<bool, WorkflowError> {
         let definitions: Vec<String> = test_suites::definitions_above(path).collect();
         let Some(outermost) = definitions.last() else { return Ok(false) };

@@ -126,9 +126,14 @@ fn drop_guessed_moves(candidates: &mut Vec<(Reverse<Rank>, usize, usize)>) {
             *partners.entry((rank, position)).or_default() += 1;
         }
     }
-    candidates.retain(|&(rank, old, new)| {
-        let is_only_choice = |position| partners.get(&(rank, position)) == Some(&1);
-        rank.0.keeps_namespace || (is_only_choice(old) && is_only_choice(new))
+    // An object with such a tie does not take a worse partner instead.
+    let mut best_ties = BTreeMap::new();
+    for ((rank, position), _) in partners.into_iter().filter(|(_, count)| *count > 1) {
+        best_ties.entry(position).or_insert(rank.0);
+    }
+    candidates.retain(|&(Reverse(rank), old, new)| {
+        let is_best_choice = |position| best_ties.get(&position).is_none_or(|tie| rank > *tie);
+        rank.keeps_namespace || (is_best_choice(old) && is_best_choice(new))
     });
 }
 

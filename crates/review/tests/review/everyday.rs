@@ -233,13 +233,16 @@ fn similar_objects_for_different_things_are_no_rename() {
 
 #[test]
 fn copies_in_several_namespaces_are_not_said_to_move() {
-    let copy = json!({"metadata": {"name": "x"}, "spec": {"group": "contractors"}});
+    let grant =
+        |group| json!({"metadata": {"name": "x"}, "spec": {"group": group, "to": [1, 2, 3, 4]}});
+    let copy = grant("contractors");
     let id = |namespace: &str| format!("example.com/Grant/{namespace}/access");
     let gone = |at| change(&id(at), json!(["delete"]), "mutating", copy.clone(), json!(null));
     let new = |at| change(&id(at), json!(["create"]), "additive", json!(null), copy.clone());
     let text = text_of(&[gone("shop"), new("wiki")]);
     assert!(text.contains("-/+") && text.contains("the same in another namespace"), "{text}");
-    let text = text_of(&[gone("shop"), new("argocd"), new("wiki")]);
+    let similar = change(&id("mail"), json!(["create"]), "additive", json!(null), grant("admins"));
+    let text = text_of(&[gone("shop"), new("argocd"), similar, new("wiki")]);
     assert!(!text.contains("-/+"), "{text}");
 }
 

@@ -3,7 +3,7 @@
 
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file;
-use countersign_manifest::document::json::{all_strings, at, to_text};
+use countersign_manifest::document::json::{all_strings, at, to_text, walk};
 use countersign_manifest::document::root_module::MODULE_GROUP;
 use countersign_manifest::document::stack::STACK_GROUP;
 use countersign_manifest::image::Image;
@@ -179,13 +179,15 @@ pub(crate) fn has_text(value: &Value, test: &dyn Fn(&str) -> bool) -> bool {
     all_strings(value).any(test)
 }
 
-/// Whether a text in an object uses a variable, as Kubernetes or a shell writes that. It may have a prefix.
+/// Whether a text in an object uses a variable, as Kubernetes or a shell writes that, with any prefix of its `envFrom`.
 pub(crate) fn expands(object: &Value, variable: &str) -> bool {
+    let sources = walk(object).flat_map(|part| list(part, "/envFrom"));
+    let prefixes: Vec<&str> = sources.map(|source| text(source, "/prefix")).chain([""]).collect();
     let is_in_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
     has_text(object, &|text| {
         let references = text.split('$').skip(1).map(|rest| rest.trim_start_matches(['(', '{']));
         let mut names = references.filter_map(|rest| rest.split(|c| !is_in_name(c)).next());
-        names.any(|name| name.ends_with(variable))
+        names.any(|name| name.strip_suffix(variable).is_some_and(|start| prefixes.contains(&start)))
     })
 }
 

@@ -188,6 +188,14 @@ fn settings_that_decide_access_or_addresses_are_read() {
         .live("/ConfigMap/shop/flags", "/data", json!({"DB_HOST": "db"}))
         .update("/ConfigMap/shop/flags", "/data", json!({"HOST": "db"}));
     table.says(&renamed, "R~", "Deployment web loses the variable DB_HOST");
+    let container = "/spec/template/spec/containers/0";
+    let other = json!(["--db=$(OTHER_DB_HOST)"]);
+    let other =
+        renamed.clone().live("apps/Deployment/shop/web", &format!("{container}/args"), other);
+    table.says(&other, "R~", "Deployment web loses the variable DB_HOST");
+    let sources = json!([{"prefix": "OTHER_", "configMapRef": {"name": "flags"}}]);
+    let prefixed = other.live("apps/Deployment/shop/web", &format!("{container}/envFrom"), sources);
+    table.says(&prefixed, "O~", "Deployment web still uses the variable DB_HOST");
     let args = json!(["--db=$(DB_HOST)"]);
     let expanding =
         renamed.live("apps/Deployment/shop/web", "/spec/template/spec/containers/0/args", args);

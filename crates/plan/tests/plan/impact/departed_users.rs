@@ -71,6 +71,12 @@ fn a_service_may_lose_a_port_that_its_last_user_gives_up() {
     let url = json!([{"name": "DB", "value": "postgres://api.shop.svc/db"}]);
     let by_default = other_port.clone().live(WEB, "/spec/template/spec/containers/0/env", url);
     table.row("a URL names no port", &by_default, "O~", ".");
+    let args = json!(["--host=api", "--port=9090"]);
+    let by_flags = other_port.clone().live(WEB, "/spec/template/spec/containers/0/args", args);
+    table.row("a pod has them in flags", &by_flags, "O~", ".");
+    let check = json!({"auth-url": "http://api.shop.svc:9090/check"});
+    let annotated = other_port.clone().live(ROUTE, "/metadata/annotations", check);
+    table.row("the route also calls the lost port", &annotated, "O~", ".");
     let apart = json!([{"name": "HOST", "value": "api"}, {"name": "PORT", "value": "9090"}]);
     let configured = other_port.live(WEB, "/spec/template/spec/containers/0/env", apart);
     table.row("a pod has its name and number", &configured, "O~", ".");

@@ -31,7 +31,8 @@ impl Engine {
     ) -> Result<Option<String>, RenderError> {
         let mut finding = with_templates_of(said, invocation);
         let mut failing = finding.clone();
-        if places_in(said).next().is_none() || !probe::make_lookups_fail(&mut failing.files) {
+        let has_other_cause = places_in(said).next().is_none() || said.contains(" at <.Values");
+        if has_other_cause || !probe::make_lookups_fail(&mut failing.files) {
             return Ok(None);
         }
         let Err(stop) = self.invoke(&failing, "UTC") else { return Ok(None) };
@@ -39,7 +40,7 @@ impl Engine {
         let is_same_action = said.contains(OWN_MESSAGE)
             && places_in(&stop.to_string()).next() == places_in(said).next();
         let lookup = probe::explain(stop)?;
-        if lookup.is_none() || is_same_action {
+        if lookup.is_none() || is_same_action || requires_a_variable(said, invocation) {
             return Ok(lookup);
         }
 
@@ -68,6 +69,24 @@ fn with_templates_of(said: &str, invocation: &Invocation) -> Invocation {
         }
     }
     copy
+}
+
+/// Whether the line of an error calls `required` for a variable, and reads no values. That may be any key of
+/// what a lookup finds, so no made-up object would pass.
+fn requires_a_variable(said: &str, invocation: &Invocation) -> bool {
+    let Some((file, line)) = places_in(said).next() else { return false };
+    let Some(index) = line.parse::<usize>().ok().and_then(|line| line.checked_sub(1)) else {
+        return false;
+    };
+    let end = format!("/templates/{file}");
+    let mut templates = invocation.files.iter().filter(|(path, _)| path.ends_with(&end));
+    said.contains(OWN_MESSAGE)
+        && templates.any(|(_, blob)| {
+            let text = String::from_utf8_lossy(blob.loaded().unwrap_or_default());
+            text.lines().nth(index).is_some_and(|line| {
+                line.contains("required") && line.contains('$') && !line.contains(".Values")
+            })
+        })
 }
 
 /// The file and line of each template in an error of Helm, the outermost first.

@@ -63,13 +63,14 @@ pub(in crate::gitops) fn make_lookups_fail(files: &mut Files) -> bool {
 
 /// Turns loaded files into the copy in which each lookup finds an object without content.
 pub(in crate::gitops) fn make_lookups_succeed(files: &mut Files) {
+    const PARTS: &str = r#""data" dict "spec" dict "status" dict "metadata" (dict "annotations" dict "labels" dict)"#;
     // `coalesce` gives its first argument, and takes those of the lookup too.
-    const FOUND: &str = r#"${1}coalesce (dict "items" list "data" dict "spec" dict "status" dict "metadata" (dict "annotations" dict "labels" dict)) $2"#;
+    let found = format!(r#"${{1}}coalesce (dict "items" (list (dict {PARTS})) {PARTS}) $2"#);
     let Some(lookup) = LOOKUP.as_ref() else { return };
     for blob in files.values_mut() {
         let text = blob.loaded().and_then(|bytes| str::from_utf8(bytes).ok());
         if let Some(text) = text.filter(|text| lookup.is_match(text)) {
-            *blob = Blob::new(lookup.replace_all(text, FOUND).into_owned());
+            *blob = Blob::new(lookup.replace_all(text, found.as_str()).into_owned());
         }
     }
 }

@@ -66,7 +66,8 @@ pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
             Some(Use::Monitor(monitor)) => !lost.iter().any(|port| scrapes(monitor, port)),
             Some(Use::Reference(user)) => has_any_port(user, &kept) && !has_any_port(user, &lost),
         };
-        if !is_served {
+        let is_mentioned = |object| lost.iter().any(|port| mentions(object, change, port));
+        if !is_served || node.after.is_some_and(is_mentioned) {
             return None;
         }
         // A monitor of another port says nothing about the clients of this one.
@@ -114,6 +115,13 @@ impl<'v> Use<'v> {
             || addresses(node.id, object).iter().any(|address| address.service == service.id);
         calls.then_some(Self::Address)
     }
+}
+
+/// Whether the texts of an object have a Service and the number of a port, as in a URL or in two settings.
+fn mentions(object: &Value, service: &ChangeView<'_>, port: &Value) -> bool {
+    let digits = number(port, "/port").unwrap_or_default().to_string();
+    has_text(object, &|text| text.contains(service.id.name.as_str()))
+        && has_text(object, &|text| text.split(|c: char| !c.is_ascii_digit()).any(|n| n == digits))
 }
 
 /// Whether an object has the number or the name of one of these ports.
