@@ -16,9 +16,10 @@ pub(super) fn runs_as_hook(target: &TargetIdentity, change: &Change) -> bool {
         !matches!(annotation(&change.before, "argocd.argoproj.io/hook"), "" | "Skip");
     if target.is_flux() {
         // A Kustomization knows no hooks. A plan marks the owner only of what it deletes.
-        let is_of_release = match *change.after {
-            Value::Null => marks::owner(&change.before).starts_with("HelmRelease "),
-            _ => release_label(change).is_some(),
+        let is_of_release = if change.after.is_null() {
+            marks::owner(&change.before).starts_with("HelmRelease ")
+        } else {
+            release_label(change).is_some()
         };
         is_of_helm && is_of_release
     } else if target.is_entry_point() {
