@@ -29,7 +29,7 @@ pub fn is_made_anew(object: &Value) -> bool {
     })
 }
 
-/// Whether the cluster deletes a Job some time after it has finished, as it does with most hooks.
+/// Whether the cluster deletes a Job some time after it has finished.
 pub fn expires(object: &Value) -> bool {
     object.pointer("/spec/ttlSecondsAfterFinished").is_some()
 }

@@ -13,7 +13,7 @@ use crate::span::{Line, Span, plain};
 /// A sentence that is not needed is left out if the line would be wider than this.
 pub(super) const MAX_COLUMNS: usize = 100;
 
-/// A shorter name would no longer tell one place or object from another.
+/// A shorter name does not tell one place or object from another.
 const MIN_NAME_COLUMNS: usize = 20;
 
 pub(super) fn width(line: &[Span]) -> usize {

@@ -110,10 +110,10 @@ fn check_mounts(
             let mut changed = new_settings.iter().filter(|setting| !old_settings.contains(setting));
             changed.any(|(_, value)| locate(std::slice::from_ref(*moved), value).is_some())
         };
-        // It only read there, and is no longer told to.
         let names_mount = |settings: &[(&str, &str)]| {
             settings.iter().any(|(_, value)| locate(std::slice::from_ref(mount), value).is_some())
         };
+        // A read-only mount may go together with the settings that point to it.
         if mount.is_read_only && names_mount(&old_settings) && !names_mount(&new_settings) {
             let says = format!("its pods no longer read claim {claim} at {path}");
             out.add_at(&at, DISRUPTIVE, POSSIBLE, "pod.claim-mount", says);
