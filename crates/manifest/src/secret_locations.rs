@@ -199,6 +199,9 @@ fn is_filled_in_by_shell(value: &str, script: &str) -> bool {
     let mut delimiters = script.split("<<").skip(1).map(|rest| rest.trim_start_matches(['-', ' ']));
     let expands = script.contains("<<")
         && delimiters.all(|delimiter| delimiter.starts_with(char::is_alphabetic));
+    if !expands {
+        return false;
+    }
     let comes_from_outside = |word: &str| {
         let name = word.trim_start_matches(['$', '{']).trim_end_matches('}');
         let [plain, braced] = [format!("${name}"), format!("${{{name}}}")];
@@ -213,12 +216,11 @@ fn is_filled_in_by_shell(value: &str, script: &str) -> bool {
             && script.matches(name).count() == harmless
     };
     let value = value.replace(['"', '\''], "");
-    let is_filled_in = match value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) {
+    match value.strip_prefix("$(").and_then(|rest| rest.strip_suffix(')')) {
         Some(command) => {
             let mut words = command.split_whitespace();
             words.all(|word| ENCODING.contains(&word) || comes_from_outside(word))
         }
         None => comes_from_outside(&value),
-    };
-    expands && is_filled_in
+    }
 }

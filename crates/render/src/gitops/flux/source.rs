@@ -79,15 +79,17 @@ pub(super) fn files(
     }
     let deployed = context.lookup(by, reference, inputs);
     // The source that Flux is bootstrapped with is often created by hand or by its operator.
-    let is_first_source = reference.text("name") == "flux-system"
-        || by.parent == Some(0)
-        || (engine.setup.reads_more && context.is_source_of_root(by, reference));
-    if deployed.is_none() && kind == "GitRepository" && is_first_source {
+    let is_first_source = || {
+        reference.text("name") == "flux-system"
+            || by.parent == Some(0)
+            || (engine.setup.reads_more && context.is_source_of_root(by, reference))
+    };
+    if deployed.is_none() && kind == "GitRepository" && is_first_source() {
         return artifact(engine, context.local, &Value::Null, inputs);
     }
     let Some(source) = deployed.or_else(|| catalog::find_source(context, by, reference, inputs))
     else {
-        if kind == "ExternalArtifact" || (kind == "GitRepository" && path.is_empty()) {
+        if kind == generators::ARTIFACT || (kind == "GitRepository" && path.is_empty()) {
             // It may have any file of this repository.
             inputs.record(context.local, "");
         }

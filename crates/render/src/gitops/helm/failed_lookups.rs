@@ -29,10 +29,12 @@ impl Engine {
         invocation: &Invocation,
         said: &str,
     ) -> Result<Option<String>, RenderError> {
+        if places_in(said).next().is_none() || said.contains(" at <.Values") {
+            return Ok(None);
+        }
         let mut finding = with_templates_of(said, invocation);
         let mut failing = finding.clone();
-        let has_other_cause = places_in(said).next().is_none() || said.contains(" at <.Values");
-        if has_other_cause || !probe::make_lookups_fail(&mut failing.files) {
+        if !probe::make_lookups_fail(&mut failing.files) {
             return Ok(None);
         }
         let Err(stop) = self.invoke(&failing, "UTC") else { return Ok(None) };

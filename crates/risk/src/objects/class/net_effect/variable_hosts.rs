@@ -19,11 +19,14 @@ pub(in crate::objects::class) fn align(before: &RoutingTable, after: &mut Routin
         let mut successors = added.extract_if(.., |host| may_be(host, lost) || may_be(lost, host));
         old_names.extend(successors.next().map(|host| (host, lost.clone())));
     }
+    if old_names.is_empty() {
+        return false;
+    }
     for (entrance, destinations) in std::mem::take(&mut after.0) {
         let host = old_names.get(&entrance.host).unwrap_or(&entrance.host).clone();
         after.0.insert(entrance.with_host(host), destinations);
     }
-    !old_names.is_empty()
+    true
 }
 
 pub(in crate::objects) fn has_variable(host: &str) -> bool {

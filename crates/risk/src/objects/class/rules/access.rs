@@ -189,11 +189,11 @@ fn check_aggregation(context: &RuleContext<'_>, rules: &[Value], out: &mut Findi
             && new
                 .difference(&old)
                 .all(|key| matches!(key.split_once("-to-"), Some((_, "admin" | "edit"))));
-        if only_for_editors && !adds_takeover(&powers_of_editors(), rules) {
+        let held = if only_for_editors { powers_of_editors() } else { Vec::new() };
+        if only_for_editors && !adds_takeover(&held, rules) {
             let says = "gives its permissions to the holders of admin or edit";
             out.flag(Flag::Privilege, "role.aggregated", says);
         } else {
-            let held = if only_for_editors { powers_of_editors() } else { Vec::new() };
             flag_new_permissions(context, added_permissions(&held, rules), "role.aggregated", out);
         }
     }

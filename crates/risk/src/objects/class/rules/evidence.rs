@@ -1,5 +1,6 @@
 //! Lowers the warnings that the other objects of a folder show to be unfounded.
 
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Class, Flag, PreviewState};
 
 use crate::objects::assessment::SUBJECT_REMOVED_RULE;
@@ -77,14 +78,17 @@ pub(super) fn is_in_new_namespace(context: &RuleContext<'_>) -> bool {
 
 /// Whether the folder has this evidence about the change.
 pub(super) fn is_shown(context: &RuleContext<'_>, evidence: Evidence) -> bool {
-    sentence(context, evidence).is_some()
+    witness(context, evidence).is_some()
 }
 
 /// What this evidence says about the change, if the folder has it.
 pub(super) fn sentence(context: &RuleContext<'_>, evidence: Evidence) -> Option<String> {
+    Some(describe(evidence, &quote::object(&witness(context, evidence)?)))
+}
+
+fn witness(context: &RuleContext<'_>, evidence: Evidence) -> Option<ResourceId> {
     let mut edges = context.outgoing(edge_types::EVIDENCE);
-    let edge = edges.find(|edge| Evidence::from_edge(edge) == Some(evidence))?;
-    Some(describe(evidence, &quote::object(&edge.to)))
+    edges.find(|edge| Evidence::from_edge(edge) == Some(evidence)).map(|edge| edge.to.clone())
 }
 
 /// The rules whose doubt the evidence settles. All other findings stand.

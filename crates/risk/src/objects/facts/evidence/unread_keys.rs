@@ -44,9 +44,10 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
         names_any(object, &kept)
             || walk(object).any(|part| text(part, "/secretRef/name") == secret.name)
     })?;
-    if readers.iter().all(is_served) {
+    let unserved = Vec::from_iter(readers.iter().filter(|reader| !is_served(reader)));
+    let Some((reader, _)) = unserved.first() else {
         return Some(Evidence::KeysUnread.edge(&change.id, witness.id));
-    }
+    };
     // Only the program knows which variables it reads, as when one of its own `env` is renamed.
     let is_renamed = |key: &&str| {
         new.iter().any(|(name, source)| !old.contains_key(name) && old.get(key) == Some(source))
@@ -56,9 +57,7 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
             && !lost.iter().any(|key| expands(object, key))
             && takes_only_variables(object, &secret.name)
     };
-    let mut unserved = readers.iter().filter(|reader| !is_served(reader));
-    let reader = unserved.clone().next()?.0;
-    (lost.iter().all(is_renamed) && unserved.all(|reader| takes_variables(&reader)))
+    (lost.iter().all(is_renamed) && unserved.iter().all(takes_variables))
         .then(|| Evidence::KeysRenamed.edge(&change.id, reader.id))
 }
 
