@@ -117,7 +117,7 @@ fn parse_rule(text: &str) -> Result<AcceptableRule, String> {
     let by_id = serde_json::from_value(json!(text)).ok();
     by_id.or_else(|| acceptable_rule(text)).ok_or_else(|| {
         let rules = ACCEPTABLE_RULES.map(|rule| rule.to_string()).join(", ");
-        format!("{text:?} is not a rule whose denials can be accepted; those are {rules}")
+        format!("{text:?} is not a policy whose denials can be accepted; those are {rules}")
     })
 }
 

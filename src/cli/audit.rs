@@ -93,8 +93,20 @@ pub(super) fn run(args: &AuditArgs, session: &mut Session<'_, '_>) -> Result<Cod
     Ok(if passed { Code::Ok } else { Code::ApprovalRequired })
 }
 
-fn word(kind: Kind) -> String {
+/// The name of a kind in JSON and CSV.
+fn key(kind: Kind) -> String {
     json!(kind).as_str().unwrap_or_default().to_owned()
+}
+
+/// The name of a kind in text for people.
+fn word(kind: Kind) -> String {
+    match kind {
+        Kind::Standing => "auto-approved".to_owned(),
+        Kind::RuleChange => "configuration".to_owned(),
+        Kind::Approved | Kind::Unsigned | Kind::Emergency | Kind::Outside | Kind::Uncovered => {
+            key(kind)
+        }
+    }
 }
 
 fn counts(rows: &[Row]) -> BTreeMap<Kind, usize> {
@@ -148,7 +160,7 @@ fn text(row: &Row) -> String {
     parts.extend((!row.rebuilt).then(|| "not rendered again".to_owned()));
     parts.extend(row.review.is_some().then(|| review(row)));
     let commit = if row.commit.is_empty() { "no commit" } else { &row.commit };
-    let mut line = format!("{}  {commit:<12.12}  {kind:<11}  {}\n", row.time, parts.join(", "));
+    let mut line = format!("{}  {commit:<12.12}  {kind:<13}  {}\n", row.time, parts.join(", "));
     if row.accepted.is_some() {
         line.push_str(&format!("    {}\n", Untrusted::value(accepted(row))));
     }
@@ -199,7 +211,7 @@ fn csv(rows: &[Row]) -> String {
             row.time.to_string(),
             row.commit.clone(),
             row.commits.to_string(),
-            word(row.kind),
+            key(row.kind),
             row.target.clone(),
             row.plan.clone(),
             row.digest.map(|digest| digest.to_string()).unwrap_or_default(),

@@ -243,9 +243,11 @@ fn warn_unknown_environment(named: &Label, session: &mut Session<'_, '_>) {
         return;
     }
     let all = config.environments.keys().map(Label::as_str);
-    let near = nearest(named.as_str(), all).map(|near| format!("; did you mean {near}?"));
+    let near = nearest(named.as_str(), all).map(|near| format!(" Did you mean {near}?"));
     let near = near.unwrap_or_default();
-    session.warn(&format!("countersign.toml has no environment {named}{near}"));
+    session.warn(&format!(
+        "warning: countersign.toml has no environment {named}.{near} Every configuration change will need this quorum too. If it is a mistake, restore trust.json from Git."
+    ));
 }
 
 /// Converts a write error. A concurrent edit is reported, never silently lost.

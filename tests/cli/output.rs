@@ -42,7 +42,8 @@ fn colour_repeats_what_the_words_say() {
 #[test]
 fn verbose_says_by_which_rule_each_change_has_its_class() {
     let shop = Shop::planned();
-    let why = |run: &super::shop::Run| run.stdout.matches("    Why: MUTATING by rule ").count();
+    let why =
+        |run: &super::shop::Run| run.stdout.matches("    Why: MUTATING by risk rule ").count();
     let plain = shop.run(&["review", "plans/scale-web"]);
     let verbose = shop.run(&["review", "plans/scale-web", "-v"]);
     assert_eq!((why(&plain), why(&verbose)), (0, 2), "{}", verbose.stdout);

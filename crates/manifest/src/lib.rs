@@ -19,6 +19,7 @@ pub mod source_url;
 pub mod span;
 pub mod object;
 pub mod path;
+pub mod placeholder;
 pub mod diagnostic;
 pub mod read;
 pub mod resolve;

@@ -29,7 +29,7 @@ pub enum EditError {
     #[error(transparent)]
     Invalid(#[from] RootError),
     /// An edit refers to an unknown principal.
-    #[error("there is no principal {0} in trust.json")]
+    #[error("there is no person or machine {0} in trust.json")]
     PrincipalUnknown(Label),
     /// An edit would change a principal's kind or owner.
     #[error(
@@ -40,7 +40,7 @@ pub enum EditError {
     #[error("{0} is revoked already")]
     RevokedAlready(String),
     /// A key that nobody has.
-    #[error("no principal has the key {0}")]
+    #[error("no person or machine has the key {0}")]
     KeyUnknown(Fingerprint),
 }
 

@@ -72,7 +72,7 @@ pub(super) fn reasons(judgement: &Assessment) -> Vec<Line> {
     let told = |reason: &Reason| {
         let Reason { rule, class, certainty, path, says } = reason;
         let word = labels::class_of(*class, Some(judgement));
-        let mut line = vec![Span::text(format!("{word} by rule ")), Span::name(rule)];
+        let mut line = vec![Span::text(format!("{word} by risk rule ")), Span::name(rule)];
         line.extend(labels::certainty(*certainty).map(|word| Span::text(format!(", {word}"))));
         if !path.as_str().is_empty() {
             line.extend([Span::text(", at "), Span::name(path.to_string())]);

@@ -100,6 +100,11 @@ pub(super) fn flag_name(of: Flag) -> &'static str {
     flag(of).split_once(' ').map_or("", |(name, _)| name)
 }
 
+/// The word with which a flag begins the first line of a review.
+pub(super) fn flag_alarm(of: Flag) -> String {
+    if of == Flag::RuleChange { "CONFIGURATION".to_owned() } else { flag_name(of).to_uppercase() }
+}
+
 /// The gravity of what everyday changes do, such as a new password. A warning says it, but no alarm.
 const EVERYDAY: usize = 1;
 

@@ -3,7 +3,7 @@
 use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::builtin_kinds::is_kind_in_any_case;
 use countersign_manifest::object;
-use countersign_plan::built::UNNAMED_OWN_CLUSTER;
+use countersign_manifest::placeholder::UNNAMED_OWN_CLUSTER;
 
 use super::Detail;
 use super::escape::code_span;

@@ -120,7 +120,7 @@ impl Report {
             *late += usize::from(merge.late.is_some());
         }
         let ways =
-            ["allowed by a rule", "signed in an emergency", "signed after the merge or its commit"];
+            ["auto-approved", "signed in an emergency", "signed after the merge or its commit"];
         let exceptions = counts.iter().zip(ways).filter(|(count, _)| **count > 0);
         let exceptions: Vec<String> =
             exceptions.map(|(count, how)| format!("{count} {how}")).collect();
@@ -180,7 +180,7 @@ impl fmt::Display for JudgedMerge {
             (false, _) => writeln!(f, " NOT SIGNED")?,
             (true, true) => writeln!(f, " needs no signature")?,
             (true, false) if self.signatures.iter().all(|signature| signature.is_standing) => {
-                writeln!(f, " allowed by a rule")?
+                writeln!(f, " auto-approved")?
             }
             (true, false) if self.unrecorded => writeln!(f, " signed, unrecorded")?,
             (true, false) => writeln!(f, " signed")?,

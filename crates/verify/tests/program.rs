@@ -103,7 +103,7 @@ fn the_report_says_how_wide_a_rule_is() {
     history.commit();
     let output = TestRepository::of(&history.commits).run(&[]);
     assert_ends(&output, 0, "it allows any word under any key, in any file");
-    assert_ends(&output, 0, "every merge passes, with 1 allowed by a rule.");
+    assert_ends(&output, 0, "every merge passes, with 1 auto-approved.");
 }
 
 #[test]

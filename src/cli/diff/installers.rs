@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use countersign_manifest::document::effect::{Change, Effect, Renderer};
 use countersign_manifest::document::json::{list, text, walk_with_pointers};
-use countersign_manifest::kustomization::{resolve, split};
-use countersign_manifest::object::is_manifest_name;
+use countersign_manifest::kustomization::{resolve, resources, split};
+use countersign_manifest::object::{KUSTOMIZATION_NAMES, is_manifest_name};
 use countersign_manifest::{Limits, read};
 use countersign_project::config::DirectoryTarget;
 use countersign_project::environment_names::environment_of_folder;
@@ -62,6 +62,26 @@ pub(super) fn about_included_overlays(
         }
     };
     included_overlays.iter().filter_map(assumption).collect()
+}
+
+/// A cluster that is built on the directory of another may be only a further profile of that one.
+pub(super) fn about_included_cluster<'e>(
+    target: &DirectoryTarget,
+    entry_points: impl Iterator<Item = &'e str>,
+    files: &RepositoryFiles,
+) -> Option<String> {
+    target.render.filter(|renderer| renderer.is_controller())?;
+    let directory = target.path.as_str();
+    let mut paths = KUSTOMIZATION_NAMES.iter().filter_map(|name| resolve(directory, name));
+    let kustomization = files.document(&paths.find(|path| files.contains(path))?);
+    let included =
+        Vec::from_iter(resources(&kustomization).filter_map(|entry| resolve(directory, entry)));
+    let inner = entry_points
+        .map(|path| if is_manifest_name(path) { split(path).0 } else { path })
+        .find(|other| included.iter().any(|entry| entry == other))?;
+    Some(format!(
+        "{directory}/ is deployed to a cluster of its own, and is not only another profile of {inner}/"
+    ))
 }
 
 /// A cluster whose FluxInstance follows a tag gets a change later than those that follow the branch.

@@ -99,6 +99,12 @@ impl Discovered {
                     &plan.effect,
                     &self.files,
                 ));
+                let entry_points = removed_targets::entry_points(&self.config);
+                diff.assumptions.extend(installers::about_included_cluster(
+                    directory,
+                    entry_points.map(|path| path.as_str()),
+                    &self.files,
+                ));
                 if directory.render == Some(Renderer::Helm) {
                     lone_charts.insert(directory.path.prefix());
                 } else if directory.render == Some(Renderer::Kustomize) {

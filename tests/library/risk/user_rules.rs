@@ -30,7 +30,7 @@ fn planned(spec: &str) -> Project {
 fn a_rule_classifies_the_change_and_the_review_names_it() {
     let project = planned("spec: {keep: 12h}");
     let review = project.run(&["review", "-v", PLAN]).out;
-    assert!(review.contains("DATA-LOSS by rule shop.retention-cut"), "{review}");
+    assert!(review.contains("DATA-LOSS by risk rule shop.retention-cut"), "{review}");
     assert!(!review.contains("No risk rule knows"), "{review}");
     project.with_approvals().apply().assert_code(Code::Ok);
 }

@@ -363,6 +363,21 @@ fn a_generated_config_map_is_one_update_without_pruning_too() {
 }
 
 #[test]
+fn a_script_that_writes_a_manifest_is_shown_once() {
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        (
+            "app/kustomization.yaml",
+            "resources: [a.yaml]\nconfigMapGenerator: [{name: b, namespace: shop, files: [run.sh]}]\n",
+        ),
+        ("app/a.yaml", &config_map("a")),
+        ("app/run.sh", "cat <<END\nspec:\n  modules:\n  - probe_one\nEND\n"),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/run.sh app/a.yaml");
+    assert_eq!(text.matches("probe_two").count(), 1, "{text}");
+}
+
+#[test]
 fn many_generated_config_maps_are_updates_too() {
     let maps: String = (0..120)
         .map(|number| {
@@ -410,4 +425,57 @@ fn a_variable_that_one_cluster_lacks_is_told_with_that_cluster() {
     ]);
     let text = team.ok(&with_programs("sed -i 's/one/\"x${SIZE}\"/' app/a.yaml; cs -q diff"));
     assert!(text.contains("/app in prod: the variable SIZE is not set"), "{text}");
+}
+
+#[test]
+fn the_charts_of_one_application_may_share_their_values() {
+    let source = |rest: &str| format!("{{repoURL: 'https://git.example/shop', {rest}}}");
+    let sources =
+        [source("path: web"), source("path: extra, helm: {valueFiles: [/web/values.yaml]}")];
+    let root = application("path: web").replace(
+        &format!("source: {}", source("path: web")),
+        &format!("sources: [{}]", sources.join(", ")),
+    );
+    let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {{ toJson .Values.settings }}\n";
+    let team = without_project(&[
+        ("root/app.yaml", &root),
+        ("web/Chart.yaml", CHART),
+        ("web/values.yaml", "{}\n"),
+        ("web/templates/a.yaml", template),
+        ("extra/Chart.yaml", CHART),
+        ("extra/templates/a.yaml", &config_map("extra")),
+    ]);
+    let text = review(&team, "echo 'settings: {size: large}' > web/values.yaml");
+    assert!(text.contains("large") && !text.contains("unused_value"), "{text}");
+}
+
+#[test]
+fn a_matrix_with_an_empty_list_needs_no_download() {
+    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: idle, namespace: argocd}\n\
+        spec:\n  generators:\n  - matrix: {generators: [{git: {repoURL: 'https://git.example/other', \
+        directories: [{path: '*'}]}}, {list: {elements: []}}]}\n  \
+        template: {metadata: {name: a}, spec: {source: {repoURL: 'https://git.example/shop', path: '{{path}}'}}}\n";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: app")),
+        ("root/set.yaml", set),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/a.yaml");
+    assert!(text.contains("one -> two") && !text.contains("not rendered"), "{text}");
+}
+
+#[test]
+fn a_cluster_that_includes_another_is_an_assumption() {
+    let team = without_project(&[
+        ("clusters/eu/kustomization.yaml", "resources: [app.yaml]\n"),
+        ("clusters/eu/app.yaml", &application("path: app")),
+        (
+            "clusters/eu/root.yaml",
+            &application("path: clusters/eu").replace("name: app", "name: root"),
+        ),
+        ("clusters/small/kustomization.yaml", "resources: [../eu]\n"),
+        ("app/a.yaml", &config_map("a")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ app/a.yaml");
+    assert!(text.contains("clusters/small/ is deployed to a cluster of its own"), "{text}");
 }

@@ -26,7 +26,7 @@ fn each_change_has_a_row_that_nothing_later_changes() {
         bump manifests 2; cs plan --requested-by carol; approve bob; land
         branch two; bump staging 2; land
         branch three; echo more > README.md; land");
-    office.says("cs audit", 0, "1 approved, 1 standing, 1 rule-change, 1 outside");
+    office.says("cs audit", 0, "1 approved, 1 auto-approved, 1 configuration, 1 outside");
     office.ok(&format!("{DIRECT}bump manifests 3; direct --author '=cmd|calc <x@example.com>'"));
     let (rows, log) = (office.rows(""), office.json("cs log"));
     let approved = json!({

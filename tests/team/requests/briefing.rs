@@ -113,7 +113,7 @@ fn under_sign_from_the_verdict_names_the_change_that_needs_people() {
         let text = comment(&team);
         assert!(text.contains(&format!("because {reason}")), "{text}");
         // Environments with the same quorum share one plan of the rules.
-        assert!(!text.contains("RULE-CHANGE** in"), "{text}");
+        assert!(!text.contains("CONFIGURATION** in"), "{text}");
         team.says("git clean -qfd; cs status --requests", 0, reason);
     }
 }

@@ -21,8 +21,8 @@ pub struct Trap {
 
 /// A reason why the enrolled people could not change the rules.
 enum LockOut<'r> {
-    /// The quorum needs everybody, and the author of a change does not count.
-    EverybodyIsNeeded,
+    /// The quorums of these environments need more people than an author can find.
+    EverybodyIsNeeded(Vec<&'r Label>),
     /// If one of these people is away, the others cannot replace them.
     Irreplaceable(Vec<&'r Label>),
 }
@@ -32,15 +32,20 @@ pub fn find_trap(config: &Config, root: &TrustRoot) -> Option<Trap> {
     let lock_out =
         find_lock_out(root, config.key_recovery).filter(|_| config.approve_rule_changes)?;
     Some(match lock_out {
-        LockOut::EverybodyIsNeeded => Trap {
-            problem: "no person in trust.json can get a configuration change approved: the highest quorum needs everybody, and its author does not count".to_owned(),
+        LockOut::EverybodyIsNeeded(environments) => Trap {
+            problem: format!(
+                "no person in trust.json can get a configuration change approved: the highest quorum of {} needs everybody, and its author does not count",
+                join(&environments, " and ")
+            ),
             fix: "add another approver (`countersign trust add`) or lower that quorum (`countersign trust quorum`), before this configuration is merged",
         },
         LockOut::Irreplaceable(people) => {
-            let people = people.into_iter().map(Label::as_str).collect::<Vec<_>>().join(" or ");
+            let people = join(&people, " or ");
             let is_mended_by_key = find_lock_out(root, true).is_none();
             Trap {
-                problem: format!("if {people} cannot be reached, too few approvers are left to replace them"),
+                problem: format!(
+                    "if {people} cannot be reached, too few approvers are left to replace them"
+                ),
                 fix: if is_mended_by_key {
                     "put `key-recovery = true` at the top of countersign.toml"
                 } else {
@@ -51,12 +56,19 @@ pub fn find_trap(config: &Config, root: &TrustRoot) -> Option<Trap> {
     })
 }
 
+fn join(names: &[&Label], separator: &str) -> String {
+    Vec::from_iter(names.iter().map(|name| name.as_str())).join(separator)
+}
+
 /// Why the people could not change the rules, now or after one of them has lost their key.
 /// `key_recovery` says that the author of such a repair counts beside somebody else.
 fn find_lock_out(root: &TrustRoot, key_recovery: bool) -> Option<LockOut<'_>> {
     let people = people_with_keys(root);
     if !people.keys().any(|author| can_approve_rules(root, author, None)) {
-        return Some(LockOut::EverybodyIsNeeded);
+        let strict = root.environments().filter(|environment| {
+            people.keys().any(|author| !can_approve_in(root, environment, author, None))
+        });
+        return Some(LockOut::EverybodyIsNeeded(strict.collect()));
     }
     // While one person is enrolled, no history is checked, so they can push a new key.
     if people.len() == 1 {
@@ -96,18 +108,25 @@ fn approvers_of_rules(root: &TrustRoot) -> BTreeSet<&Label> {
 
 /// Whether a change of the rules by `author` can get every highest quorum, without `absent`.
 fn can_approve_rules(root: &TrustRoot, author: &Label, absent: Option<&Label>) -> bool {
-    root.environments().all(|environment| {
-        // An author counts where self-approval is on, and only if the others are too few.
-        let is_self_approved = root
-            .requirement(environment, Class::DataLoss)
-            .is_some_and(|requirement| requirement.requester_may_approve)
-            && !can_meet_without(root, environment, [author].into());
-        let mut excluded = BTreeSet::from_iter(absent);
-        if !is_self_approved {
-            excluded.insert(author);
-        }
-        can_meet_without(root, environment, excluded)
-    })
+    root.environments().all(|environment| can_approve_in(root, environment, author, absent))
+}
+
+fn can_approve_in(
+    root: &TrustRoot,
+    environment: &Label,
+    author: &Label,
+    absent: Option<&Label>,
+) -> bool {
+    // An author counts where self-approval is on, and only if the others are too few.
+    let is_self_approved = root
+        .requirement(environment, Class::DataLoss)
+        .is_some_and(|requirement| requirement.requester_may_approve)
+        && !can_meet_without(root, environment, [author].into());
+    let mut excluded = BTreeSet::from_iter(absent);
+    if !is_self_approved {
+        excluded.insert(author);
+    }
+    can_meet_without(root, environment, excluded)
 }
 
 /// Whether the people other than `excluded` can meet an environment's highest quorum.

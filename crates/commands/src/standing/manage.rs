@@ -94,6 +94,9 @@ pub fn describe(Standing { terms, signed }: &Standing) -> String {
         };
         text.push_str(&format!("  field     {}: {how}\n", Untrusted::prose(path.as_str())));
     }
+    if terms.fields.iter().any(|field| field.change == FieldChange::Any) {
+        text.push_str("  except    probes, resource limits and fields that no risk rule knows; those need people\n");
+    }
     for chart in &terms.charts {
         text.push_str(&format!("  chart     {}: another version\n", Untrusted::prose(chart)));
     }

@@ -55,7 +55,7 @@ pub enum PlanState {
     Frozen,
     /// Denied by policy or rejected by a person.
     Refused,
-    /// The folder has changed since it was planned.
+    /// The files or the target have changed since it was planned.
     Stale,
     /// It fails verification or can never be applied.
     Broken,

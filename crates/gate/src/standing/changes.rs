@@ -12,6 +12,7 @@ use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::image::Image;
 use countersign_manifest::mask;
 use countersign_manifest::object::{display_id, with_default_namespace};
+use countersign_manifest::placeholder::UNKNOWN_VALUE;
 use countersign_plan::check::directory::{EditedObject, edited_objects};
 use countersign_plan::{Plan, diff};
 use countersign_project::config::Config;
@@ -22,7 +23,7 @@ use super::Terms;
 
 /// Parts of values that stand for something else: masks, placeholders, ciphertext, what a build could
 /// not know, variables and templates.
-const HIDDEN: [&str; 7] = [mask::PREFIX, "(secret ", "$secret", "ENC[", "unknown--", "${", "{{"];
+const HIDDEN: [&str; 7] = [mask::PREFIX, "(secret ", "$secret", "ENC[", UNKNOWN_VALUE, "${", "{{"];
 
 impl Terms {
     /// Checks a whole plan. The gate has compared its target with `config`.
@@ -75,17 +76,18 @@ impl Terms {
             let name = display_id(&change.id);
             return Err(format!("a limit or a probe of {name} changes, which no such rule covers"));
         }
-        // No rule knows what a variable means to its program, so the signers must have named it.
-        let is_unexamined = |(change, assessment): &(&Change, &Assessment)| {
-            assessment.is_guess()
-                || (assessment.has_unexamined_value() && !self.names_each_value(change))
-        };
-        match assessed().find(is_unexamined) {
-            Some((change, _)) => {
-                Err(format!("no risk rule examines the change of {}", display_id(&change.id)))
+        for (change, assessment) in assessed() {
+            let unexamined =
+                format!("no risk rule examines the change of {}", display_id(&change.id));
+            if assessment.is_guess() {
+                return Err(unexamined);
             }
-            None => Ok(()),
+            // No rule knows what a variable means to its program, so the signers must have named it.
+            if assessment.has_unexamined_value() && !self.names_each_value(change) {
+                return Err(format!("{unexamined}, so `--field` has to name each value exactly"));
+            }
         }
+        Ok(())
     }
 
     /// Checks the edits of a cluster's manifests. Its plan shows only how the cluster changes, and
@@ -215,7 +217,9 @@ fn updated_objects(file: &FileChange, is_built: bool) -> Result<Vec<EditedObject
         return Err(format!("{path} changes, and none of its objects does"));
     }
     for one in &objects {
-        ensure_update(&one.resource.id(), &one.before, &one.after)?;
+        // It may only move between files, so the file is named.
+        ensure_update(&one.resource.id(), &one.before, &one.after)
+            .map_err(|why| format!("in {path}, {why}"))?;
     }
     Ok(objects)
 }

@@ -187,8 +187,10 @@ impl Cause {
             Self::ChartRenamed => "Flux uninstalls a release whose chart gets another name",
             Self::OtherCluster => "it is created anew in another cluster, without its data",
             Self::GuardTooLate => "its owner may see this commit before it stops pruning",
-            Self::RootSwitched => "the root is pointed at a folder or source that lacks it",
-            Self::RootMissing => "a root that is then set by hand prunes whatever its folder lacks",
+            Self::RootSwitched => "the root is pointed at a directory or source that lacks it",
+            Self::RootMissing => {
+                "a root that is then set by hand prunes whatever its directory lacks"
+            }
             Self::Unbuilt => {
                 "no deletion is known: its application cannot be built, so it may or may not stay"
             }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use countersign_core::document::ids::Pointer;
 use countersign_manifest::document::effect::{Certainty, Class, Facts, Step};
+use countersign_manifest::placeholder::VARYING_VALUE;
 use countersign_risk::objects::assessment::{Assessment, ChangeView, LOST_REFERENCE_RULE, Reason};
 use countersign_risk::objects::class;
 use countersign_risk::objects::object_fields::annotation;
@@ -21,24 +22,8 @@ use serde_json::Value;
 pub use self::guesses::without_built_fields;
 use self::marks::{Cause, Listed};
 
-/// Starts the placeholder for a value that only the cluster has. It is valid in names and labels.
-pub const UNKNOWN_VALUE: &str = "unknown--";
-/// Begins the placeholder for the name of Argo CD's own cluster, if Git has its Secret without the name.
-/// Argo CD calls such a Secret `cluster-HOST-NUMBER`.
-pub const UNNAMED_OWN_CLUSTER: &str = "unknown--cluster-kubernetes-default-svc-";
-
-/// Starts the placeholder for a field that a chart renders differently each time.
-pub const VARYING_VALUE: &str = "unknown--varies-";
-
 /// The rule which says that the other changes of a plan show the effect of an application's edit.
 pub const BUILT_RULE: &str = "gitops.built";
-
-/// The placeholder for the unknown value with this name, such as `unknown--db-host` for `DB_HOST`.
-pub fn placeholder(name: &str) -> String {
-    let valid = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '-' };
-    let name: String = name.to_lowercase().chars().map(valid).take(253).collect();
-    format!("{UNKNOWN_VALUE}{}", name.trim_matches('-'))
-}
 
 static NULL: Value = Value::Null;
 

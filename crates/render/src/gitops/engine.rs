@@ -20,6 +20,7 @@ use super::cache::{Cache, Memo};
 use super::discover::Deployment;
 use super::download::Downloads;
 use super::failure::{Blame, Built, Failure};
+use super::flux::generators::Artifacts;
 use super::helm::Chart;
 use super::inputs::Inputs;
 use super::kustomize::Overlay;
@@ -72,6 +73,7 @@ pub struct Engine {
     pub(super) outputs: Memo<Built<Arc<Output>>>,
     pub(super) deployments: Memo<Built<Arc<Deployment>>>,
     pub(super) referenced: Memo<Option<Arc<Value>>>,
+    pub(super) generator_runs: Memo<Built<Arc<Artifacts>>>,
     pub(super) vocabularies: Memo<Built<Arc<Vocabulary>>>,
     pub(super) folder_digests: Memo<String>,
     pub(super) own_cluster_names: Memo<Option<String>>,
@@ -103,6 +105,7 @@ impl Engine {
             outputs: Memo::default(),
             deployments: Memo::default(),
             referenced: Memo::default(),
+            generator_runs: Memo::default(),
             vocabularies: Memo::default(),
             folder_digests: Memo::default(),
             own_cluster_names: Memo::default(),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use countersign_manifest::document::effect::Renderer;
 use countersign_manifest::kustomization::{is_within, split};
 use countersign_manifest::object;
+use countersign_manifest::placeholder::UNNAMED_OWN_CLUSTER;
 use countersign_manifest::source_url::is_same_repository;
-use countersign_plan::built::UNNAMED_OWN_CLUSTER;
 use countersign_project::config::{HelmOptions, TargetPath};
 use countersign_project::git::ObjectId;
 

@@ -2,14 +2,14 @@
 
 use countersign_core::document::ids::Digest;
 use countersign_manifest::kustomization::first_document;
-pub(super) use countersign_plan::built::placeholder as unknown;
+pub(super) use countersign_manifest::placeholder::placeholder as unknown;
 use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::failure::{Built, Failure};
 
 /// The start of every placeholder for an unknown value. It is valid in names and labels.
-pub const UNKNOWN: &str = countersign_plan::built::UNKNOWN_VALUE;
+pub const UNKNOWN: &str = countersign_manifest::placeholder::UNKNOWN_VALUE;
 
 /// The start of a value that SOPS has encrypted.
 pub(super) const CIPHERTEXT: &str = "ENC[";

@@ -85,13 +85,18 @@ pub(super) fn edited_blocks(hunk: &[DiffLine]) -> Vec<&str> {
         }
         let depth = code.len() - content.len();
         open.retain(|(outer, _)| *outer < depth);
-        match content.strip_suffix(':') {
+        match opened_block(text) {
             Some(key) if *side == Side::Both => open.push((depth, key)),
             None if *side != Side::Both => blocks.extend(open.last().map(|(_, key)| *key)),
             Some(_) | None => {}
         }
     }
     blocks
+}
+
+/// The key of a line of YAML whose value is on the following lines.
+pub(super) fn opened_block(line: &str) -> Option<&str> {
+    without_comment(line).trim_end().trim_start_matches([' ', '-']).strip_suffix(':')
 }
 
 /// The parts of a diff between its unchanged lines.

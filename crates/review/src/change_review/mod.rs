@@ -329,6 +329,7 @@ fn origin(shown: &[Edit], context: ChangeContext<'_>) -> Option<Line> {
 fn subject(context: ChangeContext<'_>) -> Span {
     let words = Vec::from_iter(context.subject.split(' ').filter(|word| !word.is_empty()));
     let text = words.join(" ").replace('…', "...").replace(['‘', '’'], "'");
+    let text = text.replace('（', "(").replace('）', ")");
     Span::explanation(&text.replace(['“', '”'], "\"").replace('–', "-"))
 }
 

@@ -114,7 +114,6 @@ impl NoiseFilter {
         };
         for [old, new] in &self.generations {
             if old.namespace == change.id.namespace
-                && change.class < Class::Outage
                 && take_renamed_item(&mut fields, &old.name, &new.name)
             {
                 *omitted.entry(Omission::GeneratedName).or_default() += 1;
@@ -160,7 +159,7 @@ impl NoiseFilter {
                 && field.after.as_ref() == Some(&new.name)
         };
         // A rename compares the two generations themselves, and tells of their names on its own.
-        let is_reference = change.class < Class::Outage && field.path.as_str() != "/metadata/name";
+        let is_reference = field.path.as_str() != "/metadata/name";
         if is_reference && self.generations.iter().any(is_followed) {
             return Some(Omission::GeneratedName);
         }

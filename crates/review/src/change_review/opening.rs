@@ -122,7 +122,7 @@ pub(super) fn danger(
         (Some(word), _) => (word.to_owned(), worst),
         (None, Some(blocked)) => (REFUSAL.to_owned(), blocked),
         (None, None) => {
-            let flag = labels::flag_name(labels::grave_flag(&risk.flags)?).to_uppercase();
+            let flag = labels::flag_alarm(labels::grave_flag(&risk.flags)?);
             (if object.is_conditional { format!("{flag} (possible)") } else { flag }, worst)
         }
     };

@@ -6,7 +6,7 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::edited_file::OTHER_FILES_TARGET;
 use countersign_manifest::document::effect::{Class, Effect, Flag};
 use countersign_manifest::parallel;
-use countersign_plan::built::{UNKNOWN_VALUE, VARYING_VALUE};
+use countersign_manifest::placeholder::{UNKNOWN_VALUE, VARYING_VALUE};
 
 use super::describer::Describer;
 use super::edits::{self, Edit};

@@ -127,7 +127,7 @@ fn target(plan: &PlanDocument) -> Line {
 fn attribution(page: &Page<'_>) -> Line {
     let proposal = &page.plan.proposal;
     match &proposal.requested_by {
-        Some(person) => fact("Requested by ", format!("{person}.")),
+        Some(person) => fact("Author: ", format!("{person}.")),
         None if page.change.is_some() => fact("Stands for ", "the whole pull request.".to_owned()),
         None if proposal.planner.as_str() == countersign_plan::PLANNER_WITHOUT_KEY => {
             fact("Planned by ", "the check.".to_owned())

@@ -9,8 +9,8 @@ use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
 use super::assignments::{
-    Assignment, assignments, edited_blocks, line_with_other_end, only_replacement, replaced_values,
-    unfold,
+    Assignment, assignments, edited_blocks, line_with_other_end, only_replacement, opened_block,
+    replaced_values, unfold,
 };
 use super::bulk;
 use super::comments::{comment_in, without_comment};
@@ -102,6 +102,7 @@ impl RowValues {
         for line in lines.filter(|line| line.side != Side::Both) {
             self.add_line(line.side == Side::After, line.text);
         }
+        self.blocks.extend(after.lines().filter_map(opened_block).map(str::to_owned));
         let old_lines: HashSet<&str> = before.lines().collect();
         let kept = after.lines().filter(|line| old_lines.contains(line));
         let kept = kept.filter_map(|line| Assignment::parse(true, line, ':'));

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use countersign_core::document::source_edit::SourceLine;
 use countersign_manifest::document::json::members;
 use countersign_manifest::document::plan::PlanDocument;
-use countersign_plan::built::{UNKNOWN_VALUE, placeholder};
+use countersign_manifest::placeholder::{UNKNOWN_VALUE, placeholder};
 
 use super::object::Description;
 use crate::field_change::FieldView;

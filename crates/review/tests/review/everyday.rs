@@ -71,6 +71,15 @@ fn a_generated_name_is_one_update_in_all_environments() {
 }
 
 #[test]
+fn a_generated_name_does_not_head_an_outage() {
+    let mut changes = regenerate("values-7b4mkh2c6t", "values-g9c8fd5m24", "mutating");
+    changes[2]["class"] = json!("outage");
+    let text = text_of(&changes);
+    assert!(text.starts_with("OUTAGE") && !text.contains("7b4mkh2c6t"), "{text}");
+    assert!(text.contains("small -> large"), "{text}");
+}
+
+#[test]
 fn one_image_tag_is_one_line_of_a_comment() {
     let release = |tag: &str| json!({"spec": {"values": {"image": {"tag": tag}}}});
     let workloads =

@@ -135,10 +135,7 @@ fn a_change_is_told_once_and_its_text_has_line_numbers_and_marked_words() {
 fn danger_has_a_sign_of_its_own_and_comes_before_everything_else() {
     let text = article(&page(&drop_pg()), &PolicySources::new());
     let at = |part: &str| text.find(part).unwrap_or_else(|| panic!("{part}: {text}"));
-    assert!(
-        at("badge grave\">DATA-LOSS</strong><span> in ")
-            < at("<dt>Requested by</dt><dd>alice</dd>")
-    );
+    assert!(at("badge grave\">DATA-LOSS</strong><span> in ") < at("<dt>Author</dt><dd>alice</dd>"));
     assert!(at("badge grave\">OUTAGE") < at("ConfigMap shop/flags"));
     assert!(at("id=\"change-1\"") < at("Blast radius"));
 }

@@ -60,7 +60,7 @@ pub(super) fn toml(
          name = \"{project}\"\n\
          id = \"{id}\"   # random: distinguishes projects with the same name\n\
          sign-project-id = true   # approvals name that id, and count in no other project\n\
-         edition = 2   # the current defaults: changes of files and of these rules need approval\n\
+         edition = 2   # the current defaults: changes of files and of this configuration need approval\n\
          {keys}\
          \n\
          {target}\

@@ -36,10 +36,10 @@ pub enum RootError {
     #[error("trust.json has a list in place of an object, or an entry twice in a list")]
     Shape,
     /// Two principals have the same name.
-    #[error("trust.json has the principal {0} twice")]
+    #[error("trust.json has the name {0} twice")]
     PrincipalTwice(Label),
     /// A principal that cannot sign anything.
-    #[error("principal {0} has no key")]
+    #[error("{0} has no key")]
     NoKey(Label),
     /// An invalid public key.
     #[error("a key of principal {principal} is refused")]
@@ -50,7 +50,7 @@ pub enum RootError {
         source: KeyError,
     },
     /// A key line has extra text.
-    #[error("a key of principal {0} has a comment; write it as `ssh-ed25519 AAAA…` alone")]
+    #[error("a key of {0} has a comment; write it as `ssh-ed25519 AAAA…` alone")]
     KeyComment(Label),
     /// A key is listed twice.
     #[error("the key {key} is listed twice, for {first} and for {second}")]

@@ -52,7 +52,7 @@ fn trust(before: &str, after: &str) -> Option<Vec<String>> {
         let (name, roles) =
             (is.id(), is.roles().map(Label::as_str).collect::<Vec<_>>().join(" and "));
         let Some(was) = old.principal(name) else {
-            found.push(format!("enrols {name} as {roles}"));
+            found.push(format!("adds {name} as {roles}"));
             continue;
         };
         if !was.roles().eq(is.roles()) {

@@ -277,6 +277,18 @@ fn admission_and_aggregated_apis() {
         json!([{"expression": "false"}, {"expression": "true"}]),
     );
     table.row("70 stricter", &stricter, "O~", "admission");
+    let mutation = |expression: &str| json!([{"jsonPatch": {"expression": expression}}]);
+    for (field, value, class, flags) in [
+        ("/spec/mutations", mutation("b"), "R~", "admission"),
+        ("/spec/mutations", json!([]), "R~", "admission guard-removed"),
+        ("/spec/matchConditions", json!([{"name": "a"}]), "O~", "admission guard-removed"),
+    ] {
+        let edited = shop()
+            .with(policy("MutatingAdmissionPolicy", json!({"mutations": mutation("a")})))
+            .with(policy("MutatingAdmissionPolicyBinding", json!({"policyName": "p"})))
+            .update("admissionregistration.k8s.io/MutatingAdmissionPolicy//p", field, value);
+        table.row("70 mutating", &edited, class, flags);
+    }
     let api = |name: &str, spec: Value, labels: Value| {
         json!({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
             "metadata": {"name": name, "labels": labels}, "spec": spec})

@@ -1,5 +1,6 @@
 //! An edited policy of Cilium is judged by the traffic that it loses and gains.
 
+use countersign_manifest::document::effect::Class;
 use serde_json::{Value, json};
 
 use super::harness::Table;
@@ -208,4 +209,35 @@ fn a_policy_too_large_to_compare_is_not_said_to_reach_any_address() {
         json!([{"toCIDR": peers, "toPorts": [{"ports": ports}]}])
     };
     check("egress", &[(&rules(50), &rules(51), "O~", ".")]);
+}
+
+#[test]
+fn a_pattern_includes_the_names_with_as_many_labels() {
+    let to = |field: &str, name: &str| json!([{"toFQDNs": [{field: name}]}]);
+    let name = to("matchName", "gate.shop.example");
+    check(
+        "egress",
+        &[
+            (&name, &to("matchPattern", "*.shop.example"), "M!", "."),
+            (&name, &to("matchPattern", "*.example"), "O~", "."),
+            (&to("matchPattern", "*.shop.example"), &name, "O~", "."),
+        ],
+    );
+}
+
+#[test]
+fn a_further_part_only_allows_more_where_the_namespace_denies_by_default() {
+    let part = |app: &str| json!({"endpointSelector": {"matchLabels": {"app": app}}, "egress": [{"toEntities": ["host"]}]});
+    let mut policy = custom("cilium.io/v2", "CiliumNetworkPolicy", json!({}));
+    policy.as_object_mut().unwrap().remove("spec");
+    policy["specs"] = json!([part("web")]);
+    for (direction, is_outage) in [("egress", false), ("ingress", true)] {
+        let spec = json!({"endpointSelector": {}, direction: [{}]});
+        let mut denial = custom("cilium.io/v2", "CiliumNetworkPolicy", spec);
+        denial["metadata"]["name"] = json!("denial");
+        let parts = json!([part("web"), part("db")]);
+        let outcome = folder([policy.clone(), denial]).update(NAME, "/specs", parts).run();
+        assert_eq!(outcome.of(NAME).class == Class::Outage, is_outage, "{direction}");
+        assert!(is_outage || outcome.of(NAME).is_in_doubt());
+    }
 }

@@ -175,3 +175,41 @@ fn a_mount_that_was_only_read_may_go_with_the_setting_that_names_it() {
     table.says(&unmounted(false, Value::Null), "D~", "lost at each restart");
     table.end();
 }
+
+#[test]
+fn a_mount_may_move_with_the_command_that_names_it() {
+    let mut table = Table::default();
+    let container = "/spec/template/spec/containers/0";
+    let (mounts, command) = (format!("{container}/volumeMounts"), format!("{container}/command"));
+    let mount = |path: &str| json!([{"name": "media", "mountPath": path}]);
+    let moved = |script: &str| {
+        let volume = json!({"name": "media", "persistentVolumeClaim": {"claimName": "media"}});
+        folder([])
+            .live(WEB, "/spec/template/spec/volumes", json!([volume]))
+            .live(WEB, &mounts, mount("/old"))
+            .live(WEB, &command, json!(["sh", "-c", "tar -C /old ."]))
+            .update_all(WEB, &[(&mounts, mount("/new")), (&command, json!(["sh", "-c", script]))])
+    };
+    table.mentions(&moved("tar -C /new ."), "R!", "as does its command");
+    table.says(&moved("ls /new; tar -C /old ."), "D~", "may not find their data");
+    table.says(&moved("tar -C /other ."), "D~", "may not find their data");
+    table.end();
+}
+
+#[test]
+fn an_alert_may_move_to_a_new_rule() {
+    let rule = |name: &str, alert: &str| {
+        let spec = json!({"groups": [{"name": "a", "rules": [{"alert": alert, "expr": "up"}]}]});
+        let mut rule = custom("monitoring.coreos.com/v1", "PrometheusRule", spec);
+        rule["metadata"]["name"] = json!(name);
+        rule
+    };
+    const OLD: &str = "monitoring.coreos.com/PrometheusRule/shop/x";
+    for (alert, is_lost) in [("Down", false), ("Other", true)] {
+        let outcome = folder([rule("x", "Down")])
+            .update(OLD, "/spec/groups/0/rules", json!([]))
+            .create(rule("y", alert))
+            .run();
+        assert_eq!(!outcome.of(OLD).flags.is_empty(), is_lost, "{alert}");
+    }
+}

@@ -79,7 +79,7 @@ fn a_limit_range_and_an_autoscaler_are_compared_with_the_pods() {
     let limits = json!([{"type": "Container", "defaultRequest": {"memory": "512Gi"}}]);
     let range = custom("v1", "LimitRange", json!({"limits": limits}));
     let unbounded = small_folder().live(WEB, &format!("{POD}/containers/0/resources"), json!({}));
-    table.row("a higher request", &unbounded.create(range), "O~", ".");
+    table.says(&unbounded.create(range), "R~", "reserve its defaults");
 
     let target = json!({"kind": "Deployment", "name": "web"});
     let scaler = |least: i64| {

@@ -93,7 +93,8 @@ fn a_selector_takes_the_place_of_endpoints() {
     };
     table.says(&deleted, "O!", "no endpoints left");
     table.says(&deleted.clone().delete("/Service/shop/x"), "O~", "if they still use it");
-    table.says(&selecting("web"), "O~", "selects pods instead");
+    table.says(&selecting("web"), "R~", "selects pods instead");
+    table.says(&selecting("nothing"), "O~", "selects pods instead");
     table.end();
 }
 

@@ -197,6 +197,11 @@ impl Generators<'_> {
         let [first, second] = settings.list("generators") else {
             return Err(Failure::new("a matrix needs two generators"));
         };
+        // An empty list turns a matrix off, whatever its other generator would find.
+        let list = second.at("list");
+        if list.is_object() && list.list("elements").is_empty() && !list.has("elementsYaml") {
+            return Ok(Vec::new());
+        }
         let mut all = Vec::new();
         for outer in self.run(first, named, inputs)? {
             let second = self.syntax.fill(second, &outer)?;

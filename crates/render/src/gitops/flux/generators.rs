@@ -2,7 +2,7 @@
 //!
 //! Source: source-watcher, `internal/controller/artifactgenerator_pathpattern.go`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use countersign_core::collect::CollectMap as _;
@@ -28,8 +28,12 @@ pub(super) const NOT_COPIED: &str = "its artifact is made from another, or from 
 /// The parts of a directory's path, by the names that `pathPattern` gives them.
 type Captures = BTreeMap<String, String>;
 
+/// The artifacts of one generator, by namespace and name.
+pub(in crate::gitops) type Artifacts = BTreeMap<[String; 2], Artifact>;
+
 /// An entry of a generator's `artifacts`, for one of the directories that the generator finds.
-pub(super) struct Artifact {
+#[derive(Clone)]
+pub(in crate::gitops) struct Artifact {
     pub(super) namespace: String,
     pub(super) name: String,
     generator: Arc<Value>,
@@ -73,61 +77,83 @@ impl Artifact {
     }
 }
 
-/// The artifacts of all generators. A generator whose directories cannot be listed is a gap in `inputs`.
+/// The artifacts of each generator. A generator whose directories cannot be listed is a gap in `inputs`.
 pub(super) fn artifacts(
     context: &Context<'_>,
     by: &Application,
     inputs: &mut Inputs,
-) -> Vec<Artifact> {
+) -> Vec<Arc<Artifacts>> {
     let mut all = Vec::new();
     for [home, name] in context.names_in_cluster(by, GENERATOR.1) {
         let reference = json!({"kind": GENERATOR.1, "namespace": home, "name": name});
         let Some(generator) = context.lookup(by, &reference, inputs) else { continue };
         let own = artifacts_of(context, by, &generator, &home, inputs);
-        all.extend(inputs.tolerate(own).unwrap_or_default());
+        all.extend(inputs.tolerate(own));
     }
     all
 }
 
-/// The controller makes none of them if a single one has an invalid name or label.
+/// A generator runs for each directory that matches its pattern, or once if it has none.
 fn artifacts_of(
     context: &Context<'_>,
     by: &Application,
     generator: &Arc<Value>,
     home: &str,
     inputs: &mut Inputs,
-) -> Built<Vec<Artifact>> {
+) -> Built<Arc<Artifacts>> {
+    let written = generator.text("spec/pathPattern");
+    if written.is_empty() {
+        return name_artifacts(generator, home, &[Captures::new()]);
+    }
+    let (reference, pattern) = resolve_alias(generator.at("spec"), written, home)?;
+    let tree = source::files(context, by, &reference, fixed_part(pattern), inputs)?;
+    // Each application asks, so the tree is searched only once.
+    let key = format!("{} {home} {}", tree.id, digest(generator));
+    let artifacts = context.engine.generator_runs.get_or(&key, || {
+        let directories = match_directories(&tree, pattern)
+            .ok_or_else(|| Failure::new(format!("{written} is not a valid pathPattern")))?;
+        name_artifacts(generator, home, &directories)
+    });
+    if artifacts.as_ref().is_err_and(|failure| failure.blame == Blame::Files) {
+        inputs.record(context.local, fixed_part(pattern));
+    }
+    artifacts
+}
+
+/// The controller makes none of them if a single one has an invalid name or label.
+fn name_artifacts(
+    generator: &Arc<Value>,
+    home: &str,
+    directories: &[Captures],
+) -> Built<Arc<Artifacts>> {
     let pattern = generator.text("spec/pathPattern");
-    let (mut all, mut names) = (Vec::new(), BTreeSet::new());
-    for captures in find_directories(context, by, generator, home, inputs)? {
+    let mut all = Artifacts::new();
+    for captures in directories {
         for (position, entry) in generator.list("spec/artifacts").iter().enumerate() {
-            let namespace = fill_in(entry.text_or("namespace", home), &captures).to_lowercase();
-            let name = fill_in(entry.text("name"), &captures).to_lowercase();
+            let namespace = fill_in(entry.text_or("namespace", home), captures).to_lowercase();
+            let name = fill_in(entry.text("name"), captures).to_lowercase();
+            let key = [namespace.clone(), name.clone()];
             let fault = if let Some(part) = captures.values().find(|part| !is_label_value(part)) {
                 Some(format!("matches {part}, which is no valid value of a label"))
             } else if !is_subdomain(&name) {
                 Some(format!("gives an artifact the invalid name {name}"))
             } else {
-                let is_new = names.insert((namespace.clone(), name.clone()));
-                (!is_new).then(|| format!("gives two artifacts the name {name}"))
+                all.contains_key(&key).then(|| format!("gives two artifacts the name {name}"))
             };
             if let Some(fault) = fault.filter(|_| !pattern.is_empty()) {
-                let (_, path) = pattern.split_once('/').unwrap_or_default();
-                inputs.record(context.local, fixed_part(path));
                 return Err(Failure::in_files(format!("the pathPattern {pattern} {fault}")));
             }
-            let (generator, home) = (Arc::clone(generator), home.to_owned());
-            all.push(Artifact {
+            all.entry(key).or_insert(Artifact {
                 namespace,
                 name,
-                generator,
-                home,
+                generator: Arc::clone(generator),
+                home: home.to_owned(),
                 position,
                 captures: captures.clone(),
             });
         }
     }
-    Ok(all)
+    Ok(Arc::new(all))
 }
 
 /// The artifact that `reference` names. `None` if no generator in Git makes it.
@@ -137,12 +163,12 @@ pub(super) fn find(
     reference: &Value,
     inputs: &mut Inputs,
 ) -> Built<Option<Artifact>> {
-    let namespace = reference.text_or("namespace", by.namespace());
+    let key =
+        [reference.text_or("namespace", by.namespace()), reference.text("name")].map(str::to_owned);
     // An application reads nothing of the other generators.
     let mut of_all = Inputs::default();
-    let found = artifacts(context, by, &mut of_all).into_iter().find(|artifact| {
-        artifact.namespace == namespace && artifact.name == reference.text("name")
-    });
+    let generators = artifacts(context, by, &mut of_all);
+    let found = generators.iter().find_map(|artifacts| artifacts.get(&key)).cloned();
     match (found, of_all.gaps.pop_first()) {
         (None, Some(gap)) => {
             inputs.extend(&of_all);
@@ -154,28 +180,6 @@ pub(super) fn find(
         }
         (found, _) => Ok(found),
     }
-}
-
-/// The captures of each directory that matches. A generator without a pattern runs once.
-fn find_directories(
-    context: &Context<'_>,
-    by: &Application,
-    generator: &Value,
-    home: &str,
-    inputs: &mut Inputs,
-) -> Built<Vec<Captures>> {
-    let written = generator.text("spec/pathPattern");
-    if written.is_empty() {
-        return Ok(vec![Captures::new()]);
-    }
-    let (reference, pattern) = resolve_alias(generator.at("spec"), written, home)?;
-    let tree = source::files(context, by, &reference, fixed_part(pattern), inputs)?;
-    // Each application asks, so the tree is searched only once.
-    let matches = context.engine.referenced.get_or(&format!("{} {written}", tree.id), || {
-        Some(Arc::new(json!(match_directories(&tree, pattern)?)))
-    });
-    let matches = matches.and_then(|all| serde_json::from_value(Value::clone(&all)).ok());
-    matches.ok_or_else(|| Failure::new(format!("{written} is not a valid pathPattern")))
 }
 
 /// Splits `@alias/path` into the reference to its source, and the path.

@@ -99,15 +99,16 @@ fn inputs_of_artifacts(
     inputs: &mut Inputs,
 ) -> Built<Vec<Value>> {
     let selectors = spec.list("selectors");
-    let mut artifacts = generators::artifacts(context, set, inputs);
+    let generators = generators::artifacts(context, set, inputs);
     if let Some(gap) = inputs.gaps.pop_first() {
         return Err(gap);
     }
+    let mut artifacts = Vec::from_iter(generators.iter().flat_map(|own| own.values()));
     artifacts.retain(|artifact| {
         selectors.iter().any(|selector| selects_artifact(selector, artifact, set.namespace()))
     });
     if artifacts.is_empty()
-        || artifacts.iter().any(Artifact::exports_inputs)
+        || artifacts.iter().copied().any(Artifact::exports_inputs)
         || selectors.iter().any(|selector| selector.has("namespaceSelector"))
     {
         let reason = "the Flux Operator gets its inputs from the ExternalArtifacts in the cluster";

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_manifest::document::effect::Renderer;
-use countersign_plan::built::VARYING_VALUE;
+use countersign_manifest::placeholder::VARYING_VALUE;
 use countersign_project::config::HelmOptions;
 use countersign_project::git::ObjectId;
 use serde_json::json;

@@ -76,13 +76,18 @@ impl SharedValues {
     pub(in crate::gitops) fn among<'r>(releases: impl Iterator<Item = &'r ChartRelease>) -> Self {
         let mut first_charts = BTreeMap::new();
         let mut shared = BTreeSet::new();
-        for ChartRelease { chart, release } in releases {
-            for file in &release.values {
-                if *first_charts.entry(file.id()).or_insert(&chart.digest) != &chart.digest {
+        let mut given = BTreeSet::new();
+        for source in releases {
+            let chart = &source.chart.digest;
+            given.extend(source.release.values.iter().map(Blob::id));
+            for file in source.values_files() {
+                if *first_charts.entry(file.id()).or_insert(chart) != chart {
                     shared.insert(file.id().to_owned());
                 }
             }
         }
+        // Two charts may have equal defaults, and neither gets those of the other.
+        shared.retain(|id| given.contains(id.as_str()));
         Self(shared)
     }
 }
@@ -179,7 +184,7 @@ impl Engine {
             doubts.retain(|(doubt, _)| *doubt != Doubt::Edited);
         }
         doubts.sort();
-        if new.source.chart.is_local && new.source.release.values.is_empty() {
+        if new.source.chart.is_local {
             self.drop_switched_off(&new, &mut doubts)?;
         }
 
@@ -215,8 +220,14 @@ impl Engine {
         side: &Side<'_>,
         doubts: &mut Vec<(Doubt, Vec<String>)>,
     ) -> Built<()> {
-        let blocks = doubts.iter().filter_map(|(_, path)| Some(path.get(..1)?.to_vec()));
-        for block in BTreeSet::from_iter(blocks).iter().take(MAX_QUESTIONS) {
+        let mut blocks = BTreeSet::from_iter(
+            doubts.iter().filter_map(|(_, path)| Some(path.get(..1)?.to_vec())),
+        );
+        for file in &side.source.release.values {
+            let given = parse("values", self.bytes(file)?)?;
+            blocks.retain(|block| value_at(&given, block).is_none());
+        }
+        for block in blocks.iter().take(MAX_QUESTIONS) {
             if side.names.naming(block) == Naming::Path && self.ignores(side.source, block)? {
                 doubts.retain(|(doubt, path)| *doubt == Doubt::Dropped || !path.starts_with(block));
             }

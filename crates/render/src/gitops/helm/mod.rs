@@ -11,6 +11,7 @@ mod value_names;
 mod values_schema;
 mod varying;
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -75,7 +76,19 @@ impl ChartRelease {
     /// Adds it to the releases of a build.
     pub(super) fn record(chart: &Chart, release: &Release, inputs: &mut Inputs) {
         let source = Self { chart: chart.clone(), release: release.clone() };
-        inputs.releases.insert(format!("{}/{}", release.namespace, release.name), Arc::new(source));
+        Self::add(Arc::new(source), &mut inputs.releases);
+    }
+
+    /// The charts of an Application with several sources share the name of their release, so they are numbered.
+    pub(super) fn add(new: Arc<Self>, releases: &mut BTreeMap<String, Arc<Self>>) {
+        let Release { namespace, name, .. } = &new.release;
+        let mut keys = (0..=releases.len()).map(|number| format!("{namespace}/{name}/{number}"));
+        let is_free = |key: &String| {
+            releases.get(key).is_none_or(|other| other.chart.digest == new.chart.digest)
+        };
+        if let Some(key) = keys.find(is_free) {
+            releases.insert(key, new);
+        }
     }
 
     /// Whether Helm gets the same input for both.

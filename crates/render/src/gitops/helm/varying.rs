@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use countersign_plan::built::VARYING_VALUE;
+use countersign_manifest::placeholder::VARYING_VALUE;
 use regex::bytes::Regex;
 use serde_json::Value;
 

@@ -12,6 +12,7 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::{at, list, walk};
 use countersign_manifest::object::is_cluster_scoped;
+use countersign_manifest::placeholder::UNKNOWN_VALUE;
 use serde_json::Value;
 
 use super::declared_links::edge;
@@ -57,9 +58,6 @@ const PREINSTALLED: [(&str, &str); 11] = [
 
 /// The field of the references in the values of a chart.
 const VALUES: &str = "values";
-
-/// Starts the part of a name that a build could not know.
-const PLACEHOLDER: &str = "unknown--";
 
 /// Each name takes a search of the folder, and nobody reads more warnings. A reference may have several.
 const MAX_SEARCHES: usize = 300;
@@ -164,8 +162,8 @@ fn is_outside_git(name: &ResourceId) -> bool {
     PREINSTALLED.contains(&(name.kind.as_str(), name.name.as_str()))
         || (name.kind == "PriorityClass" && name.name.starts_with("system-"))
         || name.name.starts_with("system:")
-        || name.name.contains(PLACEHOLDER)
-        || name.namespace.contains(PLACEHOLDER)
+        || name.name.contains(UNKNOWN_VALUE)
+        || name.namespace.contains(UNKNOWN_VALUE)
 }
 
 impl Check<'_, '_> {

@@ -1,11 +1,12 @@
 //! Pairs the hosts of a route that may be one and the same, because only the cluster knows a part of them.
 
+use countersign_manifest::placeholder::UNKNOWN_VALUE;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::routes::RoutingTable;
 
 /// The start of a placeholder in a build, and of a variable in a file that is not rendered.
-const VARIABLE_STARTS: [&str; 2] = ["unknown--", "${"];
+const VARIABLE_STARTS: [&str; 2] = [UNKNOWN_VALUE, "${"];
 
 /// Gives each new host in `after` the name of the lost host that it may stand for. Returns whether there
 /// is such a host.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_core::collect::CollectMap as _;
 use countersign_manifest::document::effect::{Flag, Known};
 use countersign_manifest::object::is_builtin;
+use countersign_manifest::placeholder::VARYING_VALUE;
 use serde_json::Value;
 
 use crate::objects::class::aliases::{ADDITIVE, CERTAIN, DISRUPTIVE, OUTAGE, POSSIBLE, UNKNOWN};
@@ -132,7 +133,7 @@ fn spares_workloads(rules: &[Value]) -> bool {
 /// another placeholder for the authority with every edit.
 pub(super) fn is_same_client(old: Option<&Value>, new: Option<&Value>) -> bool {
     let Some((old, new)) = old.zip(new) else { return old == new };
-    let is_generated = |client| text(client, "/caBundle").starts_with("unknown--varies-");
+    let is_generated = |client| text(client, "/caBundle").starts_with(VARYING_VALUE);
     ["service", "url"].iter().all(|member| old.get(member) == new.get(member))
         && (old.get("caBundle") == new.get("caBundle") || (is_generated(old) && is_generated(new)))
 }
@@ -201,24 +202,33 @@ fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
     if context.verb != ChangeKind::Update || !context.touches("/spec") {
         return;
     }
-    let bound = context.incoming(edge_types::BINDS).any(|edge| edge.after);
-    if bound && text(context.after(), "/spec/failurePolicy") != "Ignore" {
+    let [failed_closed, fails_closed] = [context.before(), context.after()]
+        .map(|policy| text(policy, "/spec/failurePolicy") != "Ignore");
+    let matches_others =
+        context.touches("/spec/matchConstraints") || context.touches("/spec/matchConditions");
+    let is_bound = context.incoming(edge_types::BINDS).any(|edge| edge.after);
+    let is_mutating = context.kind().starts_with("Mutating");
+    // A mutation refuses a write only if it fails, as it did before.
+    if is_mutating && !matches_others && failed_closed == fails_closed {
+        out.add(
+            DISRUPTIVE,
+            POSSIBLE,
+            "admission.mutated",
+            "rewrites the objects that it matches in another way",
+        );
+        out.leave_to_people();
+    } else if is_bound && fails_closed {
         let matched = list(context.after(), "/spec/matchConstraints/resourceRules");
         let class = if spares_workloads(matched) { DISRUPTIVE } else { OUTAGE };
         out.add(class, POSSIBLE, "admission.stricter", "writes that it matches may be refused");
     }
-    let rules = |object| -> BTreeSet<String> {
-        ["/spec/validations", "/spec/mutations", "/spec/matchConstraints/resourceRules"]
-            .iter()
-            .flat_map(|at| list(object, at))
-            .map(Value::to_string)
-            .collect()
-    };
-    let ignored = text(context.before(), "/spec/failurePolicy") != "Ignore"
-        && text(context.after(), "/spec/failurePolicy") == "Ignore";
-    let narrower =
-        context.touches("/spec/matchConstraints") || context.touches("/spec/matchConditions");
-    if ignored || narrower || !rules(context.before()).is_subset(&rules(context.after())) {
+    let [old_validations, validations] =
+        [context.before(), context.after()].map(|policy| list(policy, "/spec/validations"));
+    let [old_mutations, mutations] =
+        [context.before(), context.after()].map(|policy| list(policy, "/spec/mutations"));
+    let loses_rule = old_validations.iter().any(|old| !validations.contains(old))
+        || mutations.len() < old_mutations.len();
+    if (failed_closed && !fails_closed) || matches_others || loses_rule {
         out.flag(
             Flag::GuardRemoved,
             "admission.loosened",

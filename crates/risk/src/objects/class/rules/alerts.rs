@@ -33,6 +33,17 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if old.is_empty() {
         return;
     }
+    let mut neighbors = context.plan().creations("PrometheusRule");
+    let new_home = neighbors.find(|rule| {
+        let names = BTreeSet::from_iter(alerts(rule.after).into_iter().map(|alert| alert.name));
+        rule.id.namespace == context.case.id.namespace
+            && old.iter().all(|alert| names.contains(alert.name))
+    });
+    if let Some(rule) = new_home {
+        let says = format!("loses only alerts whose names {} has", quote::object(&rule.id));
+        out.add(MUTATING, POSSIBLE, RULE, says);
+        return out.leave_to_people();
+    }
     drop_pairs(&mut old, &mut new, |alert| alert.condition.clone());
     let is_only_renamed = old.is_empty();
     // The same edit under the old name raises no alarm either.

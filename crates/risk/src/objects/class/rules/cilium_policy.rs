@@ -7,7 +7,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::cilium::{self, Comparison, Surplus};
 use crate::objects::class::net_effect::network_policies::Direction;
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::facts::Side;
+use crate::objects::facts::{Evidence, Side};
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if !cilium::is_policy(&context.case.id) || context.verb != ChangeKind::Update {
@@ -24,7 +24,8 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
     // The rule file cannot see that another part or policy limited those pods before.
     let adds_no_limit = cilium::compares_selectors(context.case)
-        && Direction::BOTH.into_iter().all(|direction| new.is_limited_on_both(direction));
+        && (super::evidence::is_shown(context, Evidence::AlreadyRestricted)
+            || Direction::BOTH.into_iter().all(|direction| new.is_limited_on_both(direction)));
     if adds_no_limit {
         let mut rules = vec!["cilium.direction-added", "cilium.selector-changed"];
         rules.retain(|rule| !context.case.rules.is_own(rule));

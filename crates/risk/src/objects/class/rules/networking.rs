@@ -6,7 +6,7 @@ use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Flag, Known, PreviewState};
 use serde_json::Value;
 
-use crate::objects::class::aliases::{CERTAIN, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
@@ -267,7 +267,10 @@ fn classify_lost_endpoints(context: &RuleContext<'_>, out: &mut Findings) {
         }
     } else if has_selector {
         let says = "its Service selects pods instead, and has no endpoints unless one is ready";
-        out.add(OUTAGE, POSSIBLE, rule, says);
+        let has_pods =
+            context.selects(&service, edge_types::SELECTS).any(|workload| workload.after);
+        out.add(if has_pods { DISRUPTIVE } else { OUTAGE }, POSSIBLE, rule, says);
+        out.leave_to_people();
     } else if text(changed, "/spec/type") == "ExternalName" {
         out.add(OUTAGE, POSSIBLE, rule, "its Service points at an external name instead");
     } else if context.change_for(&service).is_some() && changed.is_null() {

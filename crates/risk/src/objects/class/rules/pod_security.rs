@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::Flag;
+use countersign_manifest::placeholder::VARYING_VALUE;
 use serde_json::Value;
 
 use super::host_access::{self, host_ports};
@@ -23,7 +24,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
             object.pointer("/spec/hostPath").is_some() || object.pointer("/spec/local").is_some()
         };
         if host(context.after()) && !host(context.before()) {
-            out.flag(Flag::Host, "volume.host", "gives access to a folder of the host");
+            out.flag(Flag::Host, "volume.host", "gives access to a directory of the host");
         }
     }
     check_secret_access(context, out);
@@ -100,7 +101,7 @@ fn predecessor_on_host<'a>(context: &RuleContext<'a>, pod: &Value) -> Option<&'a
     let deleted = KINDS.into_iter().flat_map(|kind| context.plan().deletions(kind));
     // A Job with a random name runs again with each upgrade of its chart.
     let earlier_runs = context.plan().deletions("Job").filter(|old| {
-        own.kind == "Job" && [own, &old.id].iter().all(|id| id.name.starts_with("unknown--varies-"))
+        own.kind == "Job" && [own, &old.id].iter().all(|id| id.name.starts_with(VARYING_VALUE))
     });
     deleted.chain(earlier_runs).filter(|old| old.id.namespace == own.namespace).find_map(|old| {
         let old_pod = template(&old.id.group, &old.id.kind, old.before)?;

@@ -1,5 +1,6 @@
 //! Compares two sets of RBAC rules: what the second allows and the first does not.
 
+use countersign_manifest::placeholder::UNKNOWN_VALUE;
 use serde_json::{Value, json};
 
 use crate::objects::object_fields::{RBAC, list, strings};
@@ -219,7 +220,7 @@ fn reads_secrets(group: &str, resource: &str, verb: &str) -> bool {
 
 /// A name that is masked or filled in later may be that of any Secret.
 fn is_known_name(name: &str) -> bool {
-    quote::word(name).is_some() && !name.contains("unknown--")
+    quote::word(name).is_some() && !name.contains(UNKNOWN_VALUE)
 }
 
 /// Whether a new permission allows a takeover that the rules `before` did not allow in the same way.

@@ -207,7 +207,7 @@ fn check_deletion(context: &RuleContext<'_>, out: &mut Findings) {
             let says = "clients that still use its old name no longer reach its pods";
             out.add(OUTAGE, POSSIBLE, rule, says);
         } else {
-            out.add(OUTAGE, CERTAIN, rule, "its clients no longer reach its pods");
+            out.add(OUTAGE, CERTAIN, rule, "any client that is left no longer reaches its pods");
         }
     }
     if context.incoming(edge_types::SLICE).any(|edge| edge.before || edge.after) {

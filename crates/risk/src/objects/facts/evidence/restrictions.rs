@@ -2,7 +2,7 @@
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Evidence, has_unseen_pods, known_workloads};
 use crate::objects::assessment::ChangeView;
@@ -183,15 +183,34 @@ fn default_denials(id: &ResourceId, policy: &Value) -> Vec<&'static str> {
     }
 }
 
-/// For a new or deleted policy that allows traffic: others deny the rest for all its pods anyway.
+/// A direction in which a policy denies what no policy allows, and the pods for which it does, if that is known.
+type Denial = (&'static str, Option<Requirements>);
+
+/// Those of a policy for the pods of a namespace. Cilium takes each item of `specs` as a policy of its own.
+fn denials_in(namespace: &str, id: &ResourceId, policy: &Value) -> Vec<Denial> {
+    let of_part = |part: &Value| {
+        let directions = default_denials(id, part).into_iter();
+        Vec::from_iter(directions.map(|direction| (direction, selection_in(namespace, id, part))))
+    };
+    let mut denials = of_part(policy);
+    denials.extend(list(policy, "/specs").iter().flat_map(|spec| of_part(&json!({"spec": spec}))));
+    denials
+}
+
+/// For a policy that allows traffic: others deny the rest for all its pods anyway.
 pub(super) fn already_restricted(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let own = &change.id;
-    let policy = match (change.before, change.after) {
-        (Value::Null, policy) | (policy, Value::Null) => policy,
-        _ => return None,
-    };
-    let directions = default_denials(own, policy);
-    let pods = selection(own, policy).filter(|_| !directions.is_empty())?;
+    let is_edit = !change.before.is_null() && !change.after.is_null();
+    if is_edit && (own.group.as_str(), own.kind.as_str()) != CILIUM_POLICY {
+        return None;
+    }
+    let policy = if change.after.is_null() { change.before } else { change.after };
+    let denials = denials_in(&own.namespace, own, policy).into_iter();
+    let denials =
+        denials.map(|(direction, pods)| Some((direction, pods?))).collect::<Option<Vec<_>>>()?;
+    if denials.is_empty() || own.kind == CLUSTERWIDE_POLICY.1 {
+        return None;
+    }
     // Cilium also enforces the policies of Kubernetes, and all these kinds add up.
     let kinds = match (own.group.as_str(), own.kind.as_str()) {
         // The rule for a NetworkPolicy compares it with the others of its kind itself.
@@ -207,13 +226,13 @@ pub(super) fn already_restricted(graph: &Graph<'_>, change: &ChangeView<'_>) -> 
         let nodes = graph.of_kind(kind.0, kind.1).map(|(_, node)| node);
         others.extend(nodes.filter(|node| namespace.is_empty() || node.id.namespace == namespace));
     }
+    others.retain(|other| other.id != own);
     let mut witness = None;
-    for direction in directions {
+    for (direction, pods) in denials {
         let denies = |other: &Node<'_>, side| {
-            other.on(side).is_some_and(|policy| {
-                let selected = selection_in(&own.namespace, other.id, policy);
-                default_denials(other.id, policy).contains(&direction)
-                    && selected.is_some_and(|wide| wide.covers(&pods))
+            let of_other = denials_in(&own.namespace, other.id, other.on(side).unwrap_or_default());
+            of_other.into_iter().any(|(denied, selected)| {
+                denied == direction && selected.is_some_and(|wide| wide.covers(&pods))
             })
         };
         let other =

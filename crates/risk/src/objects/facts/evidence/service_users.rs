@@ -57,9 +57,11 @@ pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
         required_lists::mentions(lists, &change.id.name);
         required_lists::add_kind(lists, MONITOR, "");
     });
+    let spellings = address_spellings(change);
     let mut witness = None;
     for node in graph.nodes.iter().filter(|node| *node.id != change.id) {
-        let [before, after] = Side::BOTH.map(|side| Use::of(node, node.on(side)?, change));
+        let [before, after] =
+            Side::BOTH.map(|side| Use::of(node, node.on(side)?, change, &spellings));
         let is_served = match after {
             None => true,
             Some(Use::Address) => false,
@@ -81,6 +83,16 @@ pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
     Some(Evidence::PortsUnused.edge(&change.id, witness?))
 }
 
+/// The ways in which a text may have the host name of a Service.
+fn address_spellings(service: &ChangeView<'_>) -> Vec<String> {
+    let name = &service.id.name;
+    let namespace = &service.id.namespace;
+    let ports = list(service.before, "/spec/ports").iter().filter_map(|port| number(port, "/port"));
+    let mut spellings = Vec::from_iter(ports.map(|port| format!("{name}:{port}")));
+    spellings.extend([format!("//{name}"), format!("@{name}"), format!("{name}.{namespace}")]);
+    spellings
+}
+
 /// How an object uses a Service.
 enum Use<'v> {
     /// It has the host name in a text. A client may choose the port by itself.
@@ -92,15 +104,16 @@ enum Use<'v> {
 }
 
 impl<'v> Use<'v> {
-    fn of(node: &Node<'_>, object: &'v Value, service: &ChangeView<'_>) -> Option<Self> {
+    fn of(
+        node: &Node<'_>,
+        object: &'v Value,
+        service: &ChangeView<'_>,
+        spellings: &[String],
+    ) -> Option<Self> {
         if (node.id.group.as_str(), node.id.kind.as_str()) == MONITOR {
             return selects(object, service.before).then_some(Self::Monitor(object));
         }
-        let (namespace, name) = (&service.id.namespace, service.id.name.as_str());
-        let ports =
-            list(service.before, "/spec/ports").iter().filter_map(|port| number(port, "/port"));
-        let mut spellings = Vec::from_iter(ports.map(|port| format!("{name}:{port}")));
-        spellings.extend([format!("//{name}"), format!("@{name}"), format!("{name}.{namespace}")]);
+        let name = service.id.name.as_str();
         let body = members(object, "").filter(|(field, _)| *field != "metadata");
         let mut parts = body.flat_map(|(_, value)| walk(value));
         let names_service = |part: &Value| {

@@ -12,7 +12,7 @@ use crate::objects::class::net_effect::network_policies::{
 };
 use crate::objects::object_fields::{list, members, text};
 use crate::objects::selectors::Requirements;
-use crate::rules::pattern::to_text;
+use crate::rules::pattern::{glob, to_text};
 use crate::rules::ranges::is_everybody;
 
 /// The fields of a rule that list peers, without their `from` or `to`.
@@ -249,6 +249,9 @@ impl<'p> Peer<'p> {
             (Self::Listed("CIDR" | "CIDRSet", wide), Self::Listed("CIDR" | "CIDRSet", narrow)) => {
                 block_covers(wide, narrow)
             }
+            (Self::Listed("FQDNs", wide), Self::Listed("FQDNs", narrow)) => {
+                pattern_matches(text(wide, "/matchPattern"), text(narrow, "/matchName"))
+            }
             (Self::Listed("Entities", name), _) if name == "world" => narrow.is_outside_cluster(),
             (Self::Listed("Entities", name), _) if name == "cluster" => narrow.is_in_cluster(),
             _ => false,
@@ -274,6 +277,14 @@ impl<'p> Peer<'p> {
             Self::Any | Self::Listed(..) => false,
         }
     }
+}
+
+/// A `*` stands for a part of one label, and by itself for every name. Source: `pkg/fqdn/matchpattern`.
+fn pattern_matches(pattern: &str, name: &str) -> bool {
+    let [patterns, labels] = [pattern, name].map(|text| Vec::from_iter(text.split('.')));
+    let has_same_labels = patterns.len() == labels.len()
+        && patterns.iter().zip(labels).all(|(pattern, label)| glob(pattern, label));
+    !name.is_empty() && (pattern == "*" || has_same_labels)
 }
 
 fn endpoints_cover(wide: &Value, narrow: &Value) -> bool {

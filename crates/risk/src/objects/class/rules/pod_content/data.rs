@@ -73,6 +73,13 @@ fn path_settings(container: &Value) -> Vec<(&str, &str)> {
     variables.chain(options).filter(|(_, value)| value.starts_with('/')).collect()
 }
 
+/// Whether the command or the script of a container has a path in a mount.
+fn has_path_in(container: &Value, mount: &Mount<'_>) -> bool {
+    let arguments = strings(container, "/command").chain(strings(container, "/args"));
+    let mut words = arguments.flat_map(str::split_whitespace);
+    words.any(|word| word.starts_with('/') && locate(std::slice::from_ref(mount), word).is_some())
+}
+
 pub(super) fn check(context: &RuleContext<'_>, edit: &PodEdit<'_>, out: &mut Findings) {
     for container in &edit.containers {
         let old = mounts(context.before(), edit.before, container.before);
@@ -123,6 +130,19 @@ fn check_mounts(
         let moved = new.iter().find(|one| one.claim == mount.claim && one.folder == mount.folder);
         let says = match (moved, locate(new, mount.path)) {
             (Some(moved), _) if follows(&moved) => continue,
+            // A script may do anything with a path, so that is only a sign.
+            (Some(moved), None)
+                if has_path_in(container.before, mount)
+                    && !has_path_in(container.after, mount)
+                    && has_path_in(container.after, moved) =>
+            {
+                let new_path = quote::name(moved.path);
+                let says =
+                    format!("claim {claim} moves from {path} to {new_path}, as does its command");
+                out.add_at(&at, DISRUPTIVE, POSSIBLE, "pod.claim-mount", says);
+                out.leave_to_people();
+                continue;
+            }
             (_, Some((other, _))) if other != mount.claim => {
                 format!(
                     "{path} is claim {} instead of {claim}, so its pods start without their data",
