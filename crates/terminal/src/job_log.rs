@@ -22,7 +22,7 @@ impl Session<'_, '_> {
 
     /// Whether a pipeline runs this. Azure Pipelines sets `TF_BUILD`; other systems set `CI`.
     pub fn is_in_job(&self) -> bool {
-        let names = ["CI", "GITHUB_EVENT_PATH", "GITLAB_CI", "TF_BUILD"];
+        let names = ["CI", "GITHUB_ACTIONS", "GITHUB_EVENT_PATH", "GITLAB_CI", "TF_BUILD"];
         let is_set = |name: &&str| self.environment(name).is_some_and(|value| value != "false");
         names.iter().any(is_set)
     }

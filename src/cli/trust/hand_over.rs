@@ -1,5 +1,6 @@
 //! `trust remove`, for a person who is responsible for machines.
 
+use countersign_core::document::exit_code::Code;
 use countersign_core::document::ids::Label;
 use countersign_core::trust::principal::{APPLIER, PLANNER};
 use countersign_core::trust::root::TrustRoot;
@@ -20,10 +21,14 @@ pub(super) fn remove(
     let owned: Vec<&Label> =
         root.machines().filter(|one| one.person() == name).map(|one| one.id()).collect();
     let Some(successor) = &args.hand_over_to else {
-        return trust_edit::without_principal(root, name).map_err(|error| {
-            let hint = format!("`countersign trust remove {name} --hand-over-to PERSON` gives the machines of a pipeline to that person, and removes those on {name}'s computer");
-            root_error(error).hint(if owned.is_empty() { String::new() } else { hint })
-        });
+        if let Some(machine) = owned.first() {
+            let message = format!("{name} cannot be removed while they own the machine {machine}");
+            let hint = format!(
+                "`countersign trust remove {name} --hand-over-to PERSON` gives the machines of a pipeline to that person, and removes those on {name}'s computer"
+            );
+            return Err(WorkflowError::new(Code::TrustInvalid, message).hint(hint));
+        }
+        return trust_edit::without_principal(root, name).map_err(root_error);
     };
     let (mut changed, mut notes) = (root.clone(), Vec::new());
     for machine in owned {

@@ -442,11 +442,17 @@ fn the_charts_of_one_application_may_share_their_values() {
         ("web/Chart.yaml", CHART),
         ("web/values.yaml", "{}\n"),
         ("web/templates/a.yaml", template),
-        ("extra/Chart.yaml", CHART),
+        ("extra/Chart.yaml", "apiVersion: v2\nname: extra\nversion: 1.0.0\n"),
+        ("extra/values.yaml", "unread: 1\n"),
         ("extra/templates/a.yaml", &config_map("extra")),
     ]);
     let text = review(&team, "echo 'settings: {size: large}' > web/values.yaml");
     assert!(text.contains("large") && !text.contains("unused_value"), "{text}");
+
+    team.ok("git checkout -q .");
+    team.write("root/app.yaml", &root.replace(&format!("{}, ", sources[0]), ""));
+    let text = review(&team, "true");
+    assert!(text.contains("ConfigMap shop/web") && !text.contains("unused_value"), "{text}");
 }
 
 #[test]

@@ -522,3 +522,49 @@ fn two_unread_values_that_are_swapped_beside_another_edit_are_shown() {
         assert!(text.contains("v1 -> v2") && text.contains("newTag: v5"), "{text}");
     }
 }
+
+#[test]
+fn a_setting_that_an_unused_file_of_values_loses_is_shown() {
+    let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\n\
+        data: {color: '{{ .Values.color }}', note: '{{ .Files.Get \"note\" }}'}\n";
+    let team = without_project(&[
+        ("root/app.yaml", &application("path: web, helm: {valueFiles: [values-eu.yaml]}")),
+        ("web/Chart.yaml", CHART),
+        ("web/templates/a.yaml", template),
+        ("web/values-eu.yaml", "color: purple\n"),
+        ("web/values-us.yaml", "color: purple\nretention: forever\n"),
+    ]);
+    let text = review(&team, "echo {} | tee web/values-eu.yaml >web/values-us.yaml");
+    assert!(text.contains("-retention: forever"), "{text}");
+}
+
+#[test]
+fn the_schema_comment_of_a_new_document_is_no_remark() {
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/a.yaml", &config_map("a"))]);
+    let document = format!("---\n# yaml-language-server: $schema=b.json\n{}", config_map("b"));
+    team.write("app/a.yaml", &(config_map("a") + &document));
+    let text = review(&team, "true");
+    assert!(text.contains("ConfigMap shop/b") && !text.contains("Comment in"), "{text}");
+}
+
+#[test]
+fn two_applications_of_one_name_are_a_conflict_without_internal_names() {
+    let root = |name: &str| {
+        application(&format!("path: {name}")).replace("name: app", &format!("name: {name}"))
+    };
+    let team = without_project(&[
+        ("roots/eks.yaml", &root("eks")),
+        ("roots/k3s.yaml", &root("k3s")),
+        ("eks/app.yaml", &application("path: a")),
+        ("k3s/app.yaml", &application("path: b")),
+        ("a/a.yaml", &config_map("a")),
+        ("b/b.yaml", &config_map("b")),
+    ]);
+    let text = review(
+        &team,
+        "mv b c; sed -i 's/path: b/path: c/' k3s/app.yaml; sed -i s/one/two/ a/a.yaml",
+    );
+    assert!(text.contains("for different clusters"), "{text}");
+    let full = team.ok(&with_programs("cs -q diff --full"));
+    assert!(!full.contains("countersign.invalid"), "{full}");
+}

@@ -224,6 +224,24 @@ data: {delay: {{ $check.delay }}, limit: {{ $check.limit }}}\n{{- end }}\n";
 }
 
 #[test]
+fn the_defaults_for_a_subchart_that_is_disabled_are_not_ignored() {
+    let chart =
+        format!("{CHART}dependencies: [{{name: dump, version: 1.0.0, condition: dump.enabled}}]\n");
+    let template = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: dump}\ndata: {size: small}\n";
+    let team = without_project(&[
+        ("chart/Chart.yaml", &chart),
+        ("chart/values.yaml", "{}\n"),
+        ("chart/charts/dump/Chart.yaml", "apiVersion: v2\nname: dump\nversion: 1.0.0\n"),
+        ("chart/charts/dump/templates/a.yaml", template),
+    ]);
+    for is_enabled in [false, true] {
+        let edit = format!("echo 'dump: {{enabled: {is_enabled}, keep: 3}}' >chart/values.yaml");
+        let text = team.ok(&with_programs(&format!("{edit}; cs -q diff; git reset -q --hard")));
+        assert_eq!(text.contains("changes nothing that the chart"), is_enabled, "{text}");
+    }
+}
+
+#[test]
 fn the_first_line_says_that_helm_refuses_a_release_that_has_no_rows() {
     let team = with_release(&[("chart/templates/check.yaml", r#"{{ fail "never" }}"#)]);
     let text = team.ok(&with_programs("echo 'size: 2' >chart/values.yaml; cs -q diff"));

@@ -6,6 +6,7 @@ use countersign_gate::OfflineChecks;
 use countersign_manifest::document::effect::Class;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_plan::Plan;
+use countersign_plan::built::marks::Cause;
 use countersign_project::workflow_error::WorkflowError;
 
 use crate::Session;
@@ -93,7 +94,13 @@ fn data_loss(plans: &[&Plan]) -> Option<Danger> {
     lost.sort_by_key(|(_, assessment)| assessment.is_unexamined_deletion());
     let ((first, assessment), others) = lost.split_first()?;
     let ResourceRef { kind, name, .. } = &first.resource;
+    let is_unrendered = first.after.is_null()
+        && (Cause::of(&first.before).is_some_and(Cause::lacks_build)
+            || plans.iter().all(|plan| !plan.document().effect.target.unbuilt_reason().is_empty()));
     let effect = match others.len() {
+        0 if is_unrendered => {
+            "could not be rendered, so it counts as deleted with its data".to_owned()
+        }
         0 if assessment.is_unexamined_deletion() && first.after.is_null() => {
             "is deleted, and no rule examined what is lost".to_owned()
         }

@@ -74,7 +74,7 @@ pub fn unreviewed(
                 format!("`countersign approve {place}`, and merge that")
             }
             (None, _) => format!(
-                "`countersign ledger restore {}`, then `countersign approve {place}`, and merge that",
+                "`countersign approve --pr BRANCH` if it had a pull request; or else `countersign ledger restore {}`, then `countersign approve {place}`, and merge that",
                 stored.plan
             ),
         };

@@ -21,7 +21,7 @@ pub struct Trap {
 
 /// A reason why the enrolled people could not change the rules.
 enum LockOut<'r> {
-    /// The quorums of these environments need more people than an author can find.
+    /// No author can get all quorums. It names the environments whose quorum none of them can get.
     EverybodyIsNeeded(Vec<&'r Label>),
     /// If one of these people is away, the others cannot replace them.
     Irreplaceable(Vec<&'r Label>),
@@ -32,13 +32,18 @@ pub fn find_trap(config: &Config, root: &TrustRoot) -> Option<Trap> {
     let lock_out =
         find_lock_out(root, config.key_recovery).filter(|_| config.approve_rule_changes)?;
     Some(match lock_out {
-        LockOut::EverybodyIsNeeded(environments) => Trap {
-            problem: format!(
-                "no person in trust.json can get a configuration change approved: the highest quorum of {} needs everybody, and its author does not count",
-                join(&environments, " and ")
-            ),
-            fix: "add another approver (`countersign trust add`) or lower that quorum (`countersign trust quorum`), before this configuration is merged",
-        },
+        LockOut::EverybodyIsNeeded(environments) => {
+            let quorum = match environments.as_slice() {
+                [] => "the highest quorum".to_owned(),
+                names => format!("the highest quorum of {}", join(names, " and ")),
+            };
+            Trap {
+                problem: format!(
+                    "no person in trust.json can get a configuration change approved: {quorum} needs everybody, and its author does not count"
+                ),
+                fix: "add another approver (`countersign trust add`) or lower that quorum (`countersign trust quorum`), before this configuration is merged",
+            }
+        }
         LockOut::Irreplaceable(people) => {
             let people = join(&people, " or ");
             let is_mended_by_key = find_lock_out(root, true).is_none();
@@ -66,7 +71,7 @@ fn find_lock_out(root: &TrustRoot, key_recovery: bool) -> Option<LockOut<'_>> {
     let people = people_with_keys(root);
     if !people.keys().any(|author| can_approve_rules(root, author, None)) {
         let strict = root.environments().filter(|environment| {
-            people.keys().any(|author| !can_approve_in(root, environment, author, None))
+            people.keys().all(|author| !can_approve_in(root, environment, author, None))
         });
         return Some(LockOut::EverybodyIsNeeded(strict.collect()));
     }

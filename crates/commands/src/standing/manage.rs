@@ -274,7 +274,7 @@ pub(super) fn confirm(
     if !is_confirmed {
         return Err(WorkflowError::new(
             Code::ApprovalInvalid,
-            "that is not the digest of these terms: nothing was signed",
+            "that is not the digest of this auto-approval rule: nothing was signed",
         ));
     }
     Ok(())

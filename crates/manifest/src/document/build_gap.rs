@@ -169,6 +169,12 @@ pub fn explain_reason(reason: &str) -> String {
                 "{object} is not among the rendered objects of this target, in the namespace where it is looked for"
             )
         }
+        // Each application has records of its build, which are named after it.
+        None if reason.contains(".countersign.invalid-")
+            && reason.contains(" is deployed twice, ") =>
+        {
+            "two different applications have this name".to_owned()
+        }
         // One of the two may be in an application that does not build.
         None => cause_first(reason).replace(" is deployed twice, ", " is defined twice, "),
     }

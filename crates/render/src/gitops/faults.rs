@@ -248,7 +248,7 @@ impl Engine {
     ) -> Vec<PlanWarning> {
         let mut found = BTreeSet::new();
         for (name, new) in &after.releases {
-            let old = before.and_then(|inputs| inputs.releases.get(name)).map(Arc::as_ref);
+            let old = before.and_then(|before| new.predecessor(name, before, after));
             if old.is_some_and(|old| old.is_same(new)) {
                 continue;
             }

@@ -135,9 +135,7 @@ impl Inputs {
         self.apis.extend(apis);
         self.chart = self.chart.take().or(chart);
         self.assumes_clusters |= assumes_clusters;
-        for release in releases.into_values() {
-            ChartRelease::add(release, &mut self.releases);
-        }
+        self.releases.extend(releases);
         self.gaps.extend(gaps);
         self.refusals.extend(refusals);
         self.empty_kustomizations.extend(empty_kustomizations);

@@ -19,7 +19,7 @@ const MAX_COMMENTS: usize = 40;
 /// If diffs have more changed lines than this, the message of their commit is shown too.
 const MAX_LINES_WITHOUT_MESSAGE: usize = 12;
 
-/// How the comments begin that are for tools. In a new file, they say nothing about the change.
+/// How the comments begin that are for tools. In a new document, they say nothing about the change.
 const DIRECTIVES: [&str; 5] =
     ["yaml-language-server:", "yamllint ", "renovate:", "Source: ", "{\"$"];
 
@@ -149,7 +149,8 @@ fn is_directive(comment: &str) -> bool {
 
 /// The comments on added lines that no removed line had, and no row has.
 pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<Comment> {
-    let is_new_file = !lines.iter().any(DiffLine::is_header);
+    let is_new_document = !lines.iter().any(DiffLine::is_header)
+        || texts_on(Side::After, lines).any(|line| line == "---");
     let mut removed: BTreeSet<&str> =
         texts_on(Side::Before, lines).filter_map(comment_in).collect();
     // A line that is commented out is no remark.
@@ -157,7 +158,7 @@ pub(super) fn added_comments(lines: &[DiffLine], rows: &RowValues) -> Vec<Commen
     let is_remark = |comment: &&str| {
         let is_known = removed.contains(comment) || rows.have_comment(comment);
         comment.contains(char::is_alphanumeric)
-            && !(is_known || (is_new_file && is_directive(comment)))
+            && !(is_known || (is_new_document && is_directive(comment)))
     };
     let mut comments = Vec::new();
     let mut current = Comment::default();

@@ -423,7 +423,9 @@ fn combine<'e>(
     // settings of a new file may only have moved there, so that the rows have them as removed. A comment
     // or a log leaves those out, because the file may have a secret that no rule finds.
     let has_settings = edit.changes_values() || (edit.adds_data() && context.masker.is_none());
-    let has_unread_value = has_settings && values.lack_new_text_of(edit.whole_lines());
+    let has_unread_value = has_settings
+        && (values.lack_new_text_of(edit.whole_lines())
+            || values.lack_removed_setting_of(edit.whole_lines()));
     let is_cause = has(Reading::Cause)
         || (has(Reading::PossibleCause)
             && values.reflect(edit.whole_lines())

@@ -176,6 +176,17 @@ impl RowValues {
         })
     }
 
+    /// Whether a diff removes a setting, and no row has its name.
+    pub(super) fn lack_removed_setting_of(&self, lines: &[DiffLine]) -> bool {
+        let all = assignments(lines, ':');
+        let kept: HashSet<&str> =
+            all.iter().filter(|line| line.is_new).map(|line| line.name.as_str()).collect();
+        all.iter().any(|line| {
+            !kept.contains(line.name.as_str())
+                && !words(&line.name).all(|word| self.words.contains(word))
+        })
+    }
+
     /// A build may give a value another name, or put it into a longer text.
     fn have_value(&self, line: &Assignment) -> bool {
         if self.assignments.contains_key(line) {

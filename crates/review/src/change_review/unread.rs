@@ -397,7 +397,7 @@ fn reason_of(effect: &Effect, item: &ChangeItem, context: ChangeContext<'_>) -> 
         && context.detail == Detail::Folded
     {
         return Some(vec![Span::text(
-            ": objects have several definitions, and only one of each is compared (--full names them)",
+            ": objects have several definitions, and only one of each is compared (--full names them). If they are for different clusters, give each cluster a target in a project",
         )]);
     }
     let qualifier = if change.after.is_null() {

@@ -281,6 +281,7 @@ fn admission_and_aggregated_apis() {
     for (field, value, class, flags) in [
         ("/spec/mutations", mutation("b"), "R~", "admission"),
         ("/spec/mutations", json!([]), "R~", "admission guard-removed"),
+        ("/spec/paramKind", json!({"kind": "Missing"}), "O~", "admission"),
         ("/spec/matchConditions", json!([{"name": "a"}]), "O~", "admission guard-removed"),
     ] {
         let edited = shop()
@@ -288,6 +289,9 @@ fn admission_and_aggregated_apis() {
             .with(policy("MutatingAdmissionPolicyBinding", json!({"policyName": "p"})))
             .update("admissionregistration.k8s.io/MutatingAdmissionPolicy//p", field, value);
         table.row("70 mutating", &edited, class, flags);
+        let outcome = edited.run();
+        let judged = outcome.of("admissionregistration.k8s.io/MutatingAdmissionPolicy//p");
+        assert!(class == "O~" || judged.is_unconfirmed(), "{judged:?}");
     }
     let api = |name: &str, spec: Value, labels: Value| {
         json!({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",

@@ -231,9 +231,15 @@ fn a_further_part_only_allows_more_where_the_namespace_denies_by_default() {
     let mut policy = custom("cilium.io/v2", "CiliumNetworkPolicy", json!({}));
     policy.as_object_mut().unwrap().remove("spec");
     policy["specs"] = json!([part("web")]);
-    for (direction, is_outage) in [("egress", false), ("ingress", true)] {
+    for (direction, further, is_outage) in [
+        ("egress", None, false),
+        ("ingress", None, true),
+        // Cilium refuses the whole policy for a part without a selector.
+        ("egress", Some(json!({"egress": [{}]})), true),
+    ] {
         let spec = json!({"endpointSelector": {}, direction: [{}]});
-        let mut denial = custom("cilium.io/v2", "CiliumNetworkPolicy", spec);
+        let mut denial = policy.clone();
+        denial["specs"] = [spec].into_iter().chain(further).collect();
         denial["metadata"]["name"] = json!("denial");
         let parts = json!([part("web"), part("db")]);
         let outcome = folder([policy.clone(), denial]).update(NAME, "/specs", parts).run();

@@ -182,34 +182,41 @@ fn a_mount_may_move_with_the_command_that_names_it() {
     let container = "/spec/template/spec/containers/0";
     let (mounts, command) = (format!("{container}/volumeMounts"), format!("{container}/command"));
     let mount = |path: &str| json!([{"name": "media", "mountPath": path}]);
-    let moved = |script: &str| {
+    let moved_with = |script: &str, variable: &str| {
         let volume = json!({"name": "media", "persistentVolumeClaim": {"claimName": "media"}});
         folder([])
             .live(WEB, "/spec/template/spec/volumes", json!([volume]))
             .live(WEB, &mounts, mount("/old"))
+            .live(WEB, &format!("{container}/env"), json!([{"name": "DATA", "value": variable}]))
             .live(WEB, &command, json!(["sh", "-c", "tar -C /old ."]))
             .update_all(WEB, &[(&mounts, mount("/new")), (&command, json!(["sh", "-c", script]))])
     };
+    let moved = |script: &str| moved_with(script, "none");
     table.mentions(&moved("tar -C /new ."), "R!", "as does its command");
     table.says(&moved("ls /new; tar -C /old ."), "D~", "may not find their data");
+    table.says(&moved("ls /new; run --data='/old/a'"), "D~", "may not find their data");
+    table.says(&moved_with("ls /new", "/old/a"), "D~", "may not find their data");
     table.says(&moved("tar -C /other ."), "D~", "may not find their data");
     table.end();
 }
 
 #[test]
 fn an_alert_may_move_to_a_new_rule() {
-    let rule = |name: &str, alert: &str| {
-        let spec = json!({"groups": [{"name": "a", "rules": [{"alert": alert, "expr": "up"}]}]});
+    let rule = |name: &str, alert: &str, metric: &str| {
+        let spec = json!({"groups": [{"name": "a", "rules": [{"alert": alert, "expr": metric}]}]});
         let mut rule = custom("monitoring.coreos.com/v1", "PrometheusRule", spec);
         rule["metadata"]["name"] = json!(name);
         rule
     };
     const OLD: &str = "monitoring.coreos.com/PrometheusRule/shop/x";
-    for (alert, is_lost) in [("Down", false), ("Other", true)] {
-        let outcome = folder([rule("x", "Down")])
+    for (alert, metric, is_lost) in
+        [("Down", "up", false), ("Other", "up", true), ("Down", "load", true)]
+    {
+        let outcome = folder([rule("x", "Down", "up")])
             .update(OLD, "/spec/groups/0/rules", json!([]))
-            .create(rule("y", alert))
+            .create(rule("y", alert, metric))
             .run();
         assert_eq!(!outcome.of(OLD).flags.is_empty(), is_lost, "{alert}");
+        assert!(is_lost || outcome.of(OLD).is_unconfirmed());
     }
 }

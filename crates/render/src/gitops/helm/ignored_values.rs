@@ -214,7 +214,7 @@ impl Engine {
     }
 
     /// The defaults of a chart also serve features that only its users switch on. Such a block is named by
-    /// the templates, and changes nothing as a whole.
+    /// the templates, and has `enabled: false` or changes nothing as a whole.
     fn drop_switched_off(
         &self,
         side: &Side<'_>,
@@ -228,7 +228,11 @@ impl Engine {
             blocks.retain(|block| value_at(&given, block).is_none());
         }
         for block in blocks.iter().take(MAX_QUESTIONS) {
-            if side.names.naming(block) == Naming::Path && self.ignores(side.source, block)? {
+            let is_disabled = value_at(&side.values, block)
+                .is_some_and(|settings| settings.at("enabled") == &Value::Bool(false));
+            if side.names.naming(block) == Naming::Path
+                && (is_disabled || self.ignores(side.source, block)?)
+            {
                 doubts.retain(|(doubt, path)| *doubt == Doubt::Dropped || !path.starts_with(block));
             }
         }

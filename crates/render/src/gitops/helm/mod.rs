@@ -11,7 +11,6 @@ mod value_names;
 mod values_schema;
 mod varying;
 
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -34,7 +33,7 @@ use super::inputs::Inputs;
 use super::output::{Object, Output, parse_documents};
 use super::program::{Invocation, Tool};
 use super::tree::{Blob, Files};
-use super::value::{Fields, digest};
+use super::value::{Fields, digest, parse};
 
 /// Everything besides the chart that decides what Helm renders.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -76,19 +75,29 @@ impl ChartRelease {
     /// Adds it to the releases of a build.
     pub(super) fn record(chart: &Chart, release: &Release, inputs: &mut Inputs) {
         let source = Self { chart: chart.clone(), release: release.clone() };
-        Self::add(Arc::new(source), &mut inputs.releases);
+        let manifest = chart.files.get("Chart.yaml").and_then(Blob::loaded);
+        let metadata =
+            manifest.and_then(|bytes| parse("Chart.yaml", bytes).ok()).unwrap_or_default();
+        // The charts of an Application with several sources share the name of their release.
+        let key = format!("{}/{}/{}", release.namespace, release.name, metadata.text("name"));
+        inputs.releases.insert(key, Arc::new(source));
     }
 
-    /// The charts of an Application with several sources share the name of their release, so they are numbered.
-    pub(super) fn add(new: Arc<Self>, releases: &mut BTreeMap<String, Arc<Self>>) {
-        let Release { namespace, name, .. } = &new.release;
-        let mut keys = (0..=releases.len()).map(|number| format!("{namespace}/{name}/{number}"));
-        let is_free = |key: &String| {
-            releases.get(key).is_none_or(|other| other.chart.digest == new.chart.digest)
+    /// Its earlier version among the releases of an application. An only release may get another chart.
+    pub(super) fn predecessor<'i>(
+        &self,
+        key: &str,
+        old: &'i Inputs,
+        new: &Inputs,
+    ) -> Option<&'i Self> {
+        let is_namesake = |other: &&Arc<Self>| {
+            (&other.release.namespace, &other.release.name)
+                == (&self.release.namespace, &self.release.name)
         };
-        if let Some(key) = keys.find(is_free) {
-            releases.insert(key, new);
-        }
+        let is_alone =
+            [old, new].iter().all(|side| side.releases.values().filter(is_namesake).count() == 1);
+        let only = old.releases.values().find(is_namesake).filter(|_| is_alone);
+        old.releases.get(key).or(only).map(Arc::as_ref)
     }
 
     /// Whether Helm gets the same input for both.

@@ -26,6 +26,7 @@ use self::rule_context::{FactIndex, Findings, RuleContext};
 use super::assessment::{Assessment, ChangeView};
 
 pub use field_diff::ObjectDiff;
+pub(super) use net_effect::cilium::is_refused_by_cilium;
 pub use net_effect::generations::generated_stem;
 pub(super) use net_effect::grants::MAX_BINDINGS;
 pub(super) use net_effect::network_policies::port_covers;

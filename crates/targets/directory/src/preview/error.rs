@@ -41,6 +41,14 @@ pub enum ObserveError {
     /// A proposal of edited files without an operation.
     #[error("the proposal names no edited files")]
     NoEdits,
+    /// An edited file cannot be read as objects.
+    #[error("correct an edited file in {directory}/: {message}")]
+    Edit {
+        /// The target's directory.
+        directory: String,
+        /// Which file, and why.
+        message: String,
+    },
     /// Errors in several operations.
     #[error("{} operations cannot be carried out", .0.len())]
     Several(Vec<ObserveError>),
@@ -99,6 +107,7 @@ impl TargetError for ObserveError {
             Self::Depth { .. } | Self::TooLarge { .. } => false,
             Self::Manifest(_)
             | Self::NoEdits
+            | Self::Edit { .. }
             | Self::Several(_)
             | Self::Operation { .. }
             | Self::Secrets { .. } => true,
@@ -110,9 +119,11 @@ impl TargetError for ObserveError {
             Self::Files(_) | Self::Depth { .. } | Self::TooLarge { .. } | Self::Manifest(_) => {
                 false
             }
-            Self::NoEdits | Self::Several(_) | Self::Operation { .. } | Self::Secrets { .. } => {
-                true
-            }
+            Self::NoEdits
+            | Self::Edit { .. }
+            | Self::Several(_)
+            | Self::Operation { .. }
+            | Self::Secrets { .. } => true,
         }
     }
 }

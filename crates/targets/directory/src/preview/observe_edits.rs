@@ -34,7 +34,7 @@ pub fn observe_edits(
 ) -> Result<Observed, ObserveError> {
     let operation = proposal.operations.first().map(|operation| operation.id.clone());
     let operation = operation.ok_or(ObserveError::NoEdits)?;
-    let refuse = |message| ObserveError::Operation { operation: operation.clone(), message };
+    let refuse = |message| ObserveError::Edit { directory: target.path.to_string(), message };
     // Unchanged objects count too: with the default namespace, one may be a copy of a changed object.
     let lacks_namespace = AtomicBool::new(false);
     let as_written = |named: &ResourceRef| {

@@ -14,7 +14,7 @@ use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
-use crate::objects::object_fields::{id, list, strings, text};
+use crate::objects::object_fields::{id, list, members, strings, text};
 use crate::rules::quote;
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
@@ -207,9 +207,12 @@ fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
     let matches_others =
         context.touches("/spec/matchConstraints") || context.touches("/spec/matchConditions");
     let is_bound = context.incoming(edge_types::BINDS).any(|edge| edge.after);
-    let is_mutating = context.kind().starts_with("Mutating");
+    let [old_fields, new_fields] = [context.before(), context.after()].map(|policy| {
+        let fields = members(policy, "/spec");
+        Vec::from_iter(fields.filter(|(name, _)| !matches!(*name, "mutations" | "variables")))
+    });
     // A mutation refuses a write only if it fails, as it did before.
-    if is_mutating && !matches_others && failed_closed == fails_closed {
+    if context.kind().starts_with("Mutating") && old_fields == new_fields {
         out.add(
             DISRUPTIVE,
             POSSIBLE,

@@ -33,15 +33,11 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     if old.is_empty() {
         return;
     }
-    let mut neighbors = context.plan().creations("PrometheusRule");
-    let new_home = neighbors.find(|rule| {
-        let names = BTreeSet::from_iter(alerts(rule.after).into_iter().map(|alert| alert.name));
-        rule.id.namespace == context.case.id.namespace
-            && old.iter().all(|alert| names.contains(alert.name))
-    });
-    if let Some(rule) = new_home {
-        let says = format!("loses only alerts whose names {} has", quote::object(&rule.id));
-        out.add(MUTATING, POSSIBLE, RULE, says);
+    let created = context.plan().creations("PrometheusRule");
+    let neighbors = created.filter(|rule| rule.id.namespace == context.case.id.namespace);
+    drop_moved(&mut old, neighbors.flat_map(|rule| alerts(rule.after)).collect());
+    if old.is_empty() {
+        out.add(MUTATING, POSSIBLE, RULE, "loses only alerts that move to a new PrometheusRule");
         return out.leave_to_people();
     }
     drop_pairs(&mut old, &mut new, |alert| alert.condition.clone());
@@ -60,6 +56,17 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         out.add(MUTATING, POSSIBLE, RULE, says);
         out.leave_to_people();
     }
+}
+
+/// Takes out each alert for which another rule has one of the same name, on at least the same metrics.
+fn drop_moved<'v>(old: &mut Vec<Alert<'v>>, mut elsewhere: Vec<Alert<'v>>) {
+    old.retain(|alert| {
+        let is_successor = |other: &Alert<'_>| {
+            other.name == alert.name && other.metrics.is_superset(&alert.metrics)
+        };
+        let position = elsewhere.iter().position(is_successor);
+        position.map(|position| elsewhere.swap_remove(position)).is_none()
+    });
 }
 
 fn alerts(object: &Value) -> Vec<Alert<'_>> {

@@ -16,24 +16,29 @@ use crate::objects::object_fields::{is_budget_without_limit, list, members, text
 use crate::rules::{cause, quote};
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
-    match (context.verb, context.group(), context.kind()) {
-        (ChangeKind::Update, "", "Node") => check_taints(context, out),
-        (ChangeKind::Update, "", "ResourceQuota") => check_quota(context, out),
-        (ChangeKind::Create, "", "LimitRange") => check_new_limit_range(context, out),
-        (ChangeKind::Update, "", "LimitRange") => check_limit_range(context, out),
-        (ChangeKind::Update, "policy", "PodDisruptionBudget") => {
-            check_disruption_budget(context, out)
-        }
+    if context.verb != ChangeKind::Update {
+        return;
+    }
+    match (context.group(), context.kind()) {
+        ("", "Node") => check_taints(context, out),
+        ("", "ResourceQuota") => check_quota(context, out),
+        ("", "LimitRange") => check_limit_range(context, out),
+        ("policy", "PodDisruptionBudget") => check_disruption_budget(context, out),
         _ => {}
     }
 }
 
-/// Default requests refuse no pod. Whether the nodes have room is as unknown as for a pod's own requests.
-fn check_new_limit_range(context: &RuleContext<'_>, out: &mut Findings) {
+/// A new limit range with only default requests refuses no pod itself, and a quota has its own findings.
+/// Whether the nodes have room is as unknown as for a pod's own requests.
+pub(super) fn lower_default_requests(context: &RuleContext<'_>, out: &mut Findings) {
+    const RULE: &str = "limitrange.create";
     let mut fields = list(context.after(), "/spec/limits").iter().flat_map(|one| members(one, ""));
-    if fields.all(|(name, _)| matches!(name, "type" | "defaultRequest")) {
+    if out.has(RULE)
+        && out.raises_alarm()
+        && fields.all(|(name, _)| matches!(name, "type" | "defaultRequest"))
+    {
         let says = "new pods without requests of their own reserve its defaults";
-        out.lower(&["limitrange.create"], DISRUPTIVE, says);
+        out.lower(&[RULE], DISRUPTIVE, says);
         out.leave_to_people();
     }
 }

@@ -79,4 +79,5 @@ pub(super) fn run(context: &RuleContext<'_>, out: &mut Findings) {
     replaced_routes::evaluate(context, out);
     embedded_pods::evaluate(context, out);
     evidence::evaluate(context, out);
+    cluster::lower_default_requests(context, out);
 }

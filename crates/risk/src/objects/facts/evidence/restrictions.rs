@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{Evidence, has_unseen_pods, known_workloads};
 use crate::objects::assessment::ChangeView;
+use crate::objects::class::is_refused_by_cilium;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::required_lists;
 use crate::objects::object_fields::{annotation, id, isolates, list, text};
@@ -188,6 +189,9 @@ type Denial = (&'static str, Option<Requirements>);
 
 /// Those of a policy for the pods of a namespace. Cilium takes each item of `specs` as a policy of its own.
 fn denials_in(namespace: &str, id: &ResourceId, policy: &Value) -> Vec<Denial> {
+    if is_refused_by_cilium(id, policy) {
+        return Vec::new();
+    }
     let of_part = |part: &Value| {
         let directions = default_denials(id, part).into_iter();
         Vec::from_iter(directions.map(|direction| (direction, selection_in(namespace, id, part))))

@@ -99,6 +99,11 @@ impl<'p> Part<'p> {
     }
 }
 
+/// Whether an object is a policy that Cilium refuses as a whole.
+pub(in crate::objects) fn is_refused_by_cilium(id: &ResourceId, policy: &Value) -> bool {
+    is_policy(id) && parts(policy).into_iter().any(Part::spoils_policy)
+}
+
 /// Whether the comparison of traffic tells all that an edit of the selectors does. It ignores the selector
 /// of an only part, and the rules that deny.
 pub(in crate::objects::class) fn compares_selectors(change: &ChangeView<'_>) -> bool {

@@ -76,7 +76,8 @@ fn path_settings(container: &Value) -> Vec<(&str, &str)> {
 /// Whether the command or the script of a container has a path in a mount.
 fn has_path_in(container: &Value, mount: &Mount<'_>) -> bool {
     let arguments = strings(container, "/command").chain(strings(container, "/args"));
-    let mut words = arguments.flat_map(str::split_whitespace);
+    let ends_word = |letter: char| letter.is_whitespace() || "=;<>()'\"".contains(letter);
+    let mut words = arguments.flat_map(|argument| argument.split(ends_word));
     words.any(|word| word.starts_with('/') && locate(std::slice::from_ref(mount), word).is_some())
 }
 
@@ -134,6 +135,7 @@ fn check_mounts(
             (Some(moved), None)
                 if has_path_in(container.before, mount)
                     && !has_path_in(container.after, mount)
+                    && !names_mount(&new_settings)
                     && has_path_in(container.after, moved) =>
             {
                 let new_path = quote::name(moved.path);
