@@ -79,9 +79,10 @@ pub(super) fn run(args: &AuditArgs, session: &mut Session<'_, '_>) -> Result<Cod
     let found = audit(&request, &mut session.workflow())?;
     let passed = !found.rows.iter().any(Row::is_finding);
     if session.json() {
-        let Audit { tip, rows, not_checked, .. } = &found;
+        let Audit { tip, last_commit, rows, not_checked, .. } = &found;
         session.print_json(&json!({
             "passed": passed, "tip": tip.as_str(), "counts": counts(rows), "rows": rows, "notChecked": not_checked,
+            "lastCommit": last_commit.as_ref().map(|commit| commit.as_str()),
         }));
     } else if session.options().output == OutputFormat::Csv {
         session.print(&csv(&found.rows));
@@ -170,12 +171,15 @@ fn text(row: &Row) -> String {
     }
 }
 
-fn summary(Audit { tip, rows, not_checked, has_unread_ledger }: &Audit) -> String {
+fn summary(Audit { last_commit, rows, not_checked, has_unread_ledger, .. }: &Audit) -> String {
     let kinds: Vec<String> =
         counts(rows).into_iter().map(|(kind, count)| format!("{count} {}", word(kind))).collect();
     let kinds =
         if kinds.is_empty() { "no change in this period".to_owned() } else { kinds.join(", ") };
-    let mut text = format!("Up to commit {tip}: {kinds}.\n");
+    let mut text = match last_commit {
+        Some(commit) => format!("Up to commit {commit}: {kinds}.\n"),
+        None => format!("Before the first commit: {kinds}.\n"),
+    };
     not_checked
         .iter()
         .for_each(|line| text.push_str(&format!("Not checked: {}.\n", sanitize_prose(line))));

@@ -88,8 +88,8 @@ pub(super) fn can_be_approved(states: &BTreeSet<State>, verdict: Option<&Verdict
     states.iter().all(|state| *state > State::Denied || (*state == State::Denied && is_acceptable))
 }
 
-/// The next step after approving edits that are already in the work tree.
-pub const MERGE_HINT: &str = "commit the plan, and merge the pull request.";
+/// The next step after approving edits. Those that came from a diff are not in the work tree yet.
+pub const MERGE_HINT: &str = "commit the plan, and merge the pull request. If your files lack its edits, `countersign apply` writes them.";
 
 /// How an approved plan gets applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -172,3 +172,27 @@ fn a_manifest_in_another_encoding_is_named_with_its_line() {
     assert_prints(&shop.run(&["diff"]).exits(0), &["claim.yaml:2 is not UTF-8"]);
     shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
 }
+
+#[test]
+fn a_repaired_manifest_and_an_example_are_shown_as_text() {
+    let shop = committed();
+    let valid = web(2, "1.0");
+    shop.write("shop/k8s/web.yaml", valid.replace("  replicas", " replicas"));
+    shop.write("shop/k8s/claim.example.yaml", CLAIM.replace("uploads", "yours"));
+    commit(&shop, "Break it");
+    shop.write("shop/k8s/web.yaml", &valid);
+    run_git(&shop, &["rm", "--quiet", "k8s/claim.example.yaml"]);
+
+    let run = shop.run(&["diff", "--fail-on", "data-loss"]).exits(1);
+    assert_prints(&run, &["no valid YAML before the change", "it is an example", "+ replicas: 2"]);
+    assert!(!run.stdout.contains("DATA-LOSS") && !run.stdout.contains("to add"), "{}", run.stdout);
+}
+
+#[test]
+fn a_change_of_the_mode_says_why_it_is_not_understood() {
+    let shop = committed();
+    run_git(&shop, &["update-index", "--chmod=+x", "k8s/web.yaml"]);
+    run_git(&shop, &["commit", "--quiet", "--message", "Make it run"]);
+    let run = shop.run(&["diff", "HEAD"]).exits(0);
+    assert_prints(&run, &["k8s/web.yaml becomes executable"]);
+}

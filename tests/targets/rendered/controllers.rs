@@ -485,3 +485,17 @@ fn a_cluster_that_includes_another_is_an_assumption() {
     let text = review(&team, "sed -i s/one/two/ app/a.yaml");
     assert!(text.contains("clusters/small/ is deployed to a cluster of its own"), "{text}");
 }
+
+#[test]
+fn entry_points_in_one_directory_are_not_told_apart_by_a_number() {
+    let roots = ["forge/small", "forge/large", "wiki/small", "wiki/large"].map(|directory| {
+        let name = directory.replace('/', "-");
+        let root = application("path: app").replace("name: app", &format!("name: {name}"));
+        (format!("{directory}/app.yaml"), root)
+    });
+    let map = config_map("a");
+    let mut files = Vec::from_iter(roots.iter().map(|(path, root)| (path.as_str(), root.as_str())));
+    files.push(("app/a.yaml", &map));
+    let text = review(&without_project(&files), "sed -i s/one/two/ app/a.yaml");
+    assert!(text.contains("forge-small") && !text.contains("forge-2"), "{text}");
+}

@@ -54,7 +54,7 @@ fn it_is_planned_listed_and_approved_once() {
     typed(&shop, &[("Sign these 3 plans? [y/N]", "y")], &["approve"]).exits(0);
     assert_eq!(approvals(&shop), [1, 1, 1]);
     let again = shop.run(&["plan"]).exits(0).stdout;
-    assert!(again.ends_with("Next: commit the plan, and merge the pull request.\n"), "{again}");
+    assert!(again.contains("Next: commit the plan, and merge the pull request."), "{again}");
 }
 
 #[test]

@@ -44,6 +44,10 @@ fn each_change_has_a_row_that_nothing_later_changes() {
     assert_eq!(csv.lines().count(), 1 + rows.len());
     office.says("cs status -o csv", 64, "only `audit` writes CSV");
     office.says("cs audit --until main^", 0, "The audit passes");
+    let before_push = office.ok("git rev-parse main^");
+    office.says("cs audit --until main^", 0, &format!("Up to commit {}", before_push.trim()));
+    let next_audit = "cs audit --since $(cs audit --until main^ -o json | jq -r .lastCommit)";
+    office.says(next_audit, 11, "manifests/web.yaml: no plan covers it");
     office.says(
         "cs audit --since main",
         0,

@@ -113,7 +113,7 @@ fn the_requester_of_a_recovery_can_reject_it_without_a_role() {
 fn commands_and_the_doctor_name_a_trap() {
     let office = office();
     assert!(!office.ok("cs trust renew").contains("warning"));
-    office.says("cs trust remove bob", 0, "the highest quorum of prod needs everybody");
+    office.says("cs trust remove bob", 0, "the highest quorum of prod and staging needs everybody");
     office.says(
         "cs -q doctor",
         1,

@@ -60,6 +60,9 @@ pub struct AuditRequest {
 pub struct Audit {
     /// The last commit that was read.
     pub tip: ObjectId,
+    /// The last commit up to which no row is after the period, so that the next audit can begin there.
+    /// `None` if the first commit already is.
+    pub last_commit: Option<ObjectId>,
     /// The rows of the period, and earlier emergencies that wait for their review. Oldest first.
     pub rows: Vec<Row>,
     /// What was taken on trust, or could not be read.
@@ -226,7 +229,15 @@ fn audit_line(
             .hint("commit countersign.toml and trust.json to the protected branch, or name another with --branch"));
     }
     let mut rows = auditor.finish(session)?;
-    rows.retain(|row| !until.is_some_and(|until| until.is_passed(row.time, row.step)));
+    let is_later = |time, step| until.is_some_and(|until| until.is_passed(time, step));
+    let later_rows = Vec::from_iter(rows.extract_if(.., |row| is_later(row.time, row.step)));
+    // Dates need not rise, so the first commit that is left out decides.
+    let first_left_out = later_rows.iter().filter_map(|row| row.step).min();
+    let audited = steps
+        .iter()
+        .enumerate()
+        .take_while(|(at, step)| Some(*at) != first_left_out && !is_later(step.time, Some(*at)));
+    let last_commit = audited.last().map(|(_, step)| step.id.clone());
     let is_earlier = |row: &Row| since.is_some_and(|since| !since.is_passed(row.time, row.step));
     let earlier = rows.iter().filter(|row| is_earlier(row) && row.kind == Kind::Uncovered).count();
     rows.retain(|row| {
@@ -261,7 +272,7 @@ fn audit_line(
         ));
     }
     not_checked.push("live targets, and whether the branch was rewritten; --since COMMIT shows a rewrite, with the last commit of an earlier audit".to_owned());
-    Ok(Audit { tip: tip.clone(), rows, not_checked, has_unread_ledger })
+    Ok(Audit { tip: tip.clone(), last_commit, rows, not_checked, has_unread_ledger })
 }
 
 fn resolve(tree: &WorkTree, name: &str) -> Result<ObjectId, WorkflowError> {

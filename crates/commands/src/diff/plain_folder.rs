@@ -27,7 +27,7 @@ pub(super) struct SetAside {
     pub(super) states: BTreeMap<String, ReadState>,
     /// What is wrong with the broken ones.
     pub(super) errors: Vec<WorkflowError>,
-    /// Why a file is not understood, where its author can help that.
+    /// Why a file is not understood.
     pub(super) notes: Vec<String>,
 }
 
@@ -42,6 +42,13 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
             continue;
         }
         let path = format!("{}{}", changes.prefix, file.path);
+        if !rules.is_project()
+            && let Some(doubt) = doubt_about(&file)
+        {
+            set_aside.notes.push(format!("{path}, {doubt}"));
+            set_aside.states.insert(path, ReadState::NotUnderstood);
+            continue;
+        }
         match plannable(&file, salt.as_deref()) {
             Ok(plannable) => {
                 if plannable != file && has_new_secret_values(&file) {
@@ -58,7 +65,9 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
             }
             Err(_) => {
                 let bytes = file.after.as_deref().unwrap_or_default();
-                if text::decode(bytes).is_ok() && text::utf8(bytes).is_err() {
+                if let Some(reason) = &file.unplannable_reason {
+                    set_aside.notes.push(reason.clone());
+                } else if text::decode(bytes).is_ok() && text::utf8(bytes).is_err() {
                     set_aside.notes.push(format!("{path}, which is UTF-16; save it as UTF-8"));
                 }
                 set_aside.states.insert(path, ReadState::NotUnderstood);
@@ -73,6 +82,23 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
         }
     }
     set_aside
+}
+
+/// Why the objects of a manifest would not tell what changes in a cluster.
+fn doubt_about(file: &ChangedFile) -> Option<&'static str> {
+    if !object::is_manifest_name(&file.path) {
+        return None;
+    }
+    let name = split(&file.path).1;
+    if name.contains(".example.") || name.contains(".sample.") {
+        return Some("whose name says that it is an example");
+    }
+    // All its objects would seem to be new.
+    let [old, new] = [&file.before, &file.after].map(|bytes| {
+        let text = str::from_utf8(bytes.as_deref()?).ok()?;
+        Some(read::documents(text, &Limits::default()).is_ok())
+    });
+    (old == Some(false) && new == Some(true)).then_some("which was no valid YAML before the change")
 }
 
 /// Without a project, nothing says what deploys a plain folder. So nobody knows the effect of values and

@@ -219,7 +219,7 @@ fn updated_objects(file: &FileChange, is_built: bool) -> Result<Vec<EditedObject
     for one in &objects {
         // It may only move between files, so the file is named.
         ensure_update(&one.resource.id(), &one.before, &one.after)
-            .map_err(|why| format!("in {path}, {why}"))?;
+            .map_err(|why| format!("{why} (in {path})"))?;
     }
     Ok(objects)
 }

@@ -251,14 +251,18 @@ impl Gitops {
     }
 
     /// `main` for `main/flux` beside `storage/flux`: a last name that another entry point has too tells nothing.
-    fn without_shared_ending<'p>(&self, path: &'p str) -> &'p str {
+    fn without_shared_ending(&self, path: &str) -> String {
         let (above, last) = split(path);
-        let mut others = self.survey.entry_points.iter().map(|other| full_name(&other.entry));
-        let is_shared = others.any(|other| other != path && split(&other).1 == last);
-        if is_shared && !above.is_empty() && !is_variant_folder(split(above).1) {
-            above
+        let all = self.survey.entry_points.iter().map(|other| full_name(&other.entry));
+        let others = Vec::from_iter(all.filter(|other| other != path));
+        let is_shared = others.iter().any(|other| split(other).1 == last);
+        if !is_shared || above.is_empty() || is_variant_folder(split(above).1) {
+            path.to_owned()
+        } else if others.iter().any(|other| split(other).0 == above) {
+            // The entry points of one directory need both parts.
+            format!("{above}-{last}")
         } else {
-            path
+            above.to_owned()
         }
     }
 
@@ -276,7 +280,7 @@ impl Gitops {
                 environment = environment.or_else(|| group.parse().ok());
                 path = format!("{group}-{name}");
             } else if environment.is_none() {
-                path = self.without_shared_ending(&path).to_owned();
+                path = self.without_shared_ending(&path);
             }
             for destination in [None].into_iter().chain(destinations.iter().map(Some)) {
                 // A cluster whose name is not in Git goes by that of its Secret.
