@@ -196,3 +196,20 @@ fn a_change_of_the_mode_says_why_it_is_not_understood() {
     let run = shop.run(&["diff", "HEAD"]).exits(0);
     assert_prints(&run, &["k8s/web.yaml becomes executable"]);
 }
+
+#[test]
+fn neither_a_repair_nor_a_name_with_example_hides_a_danger() {
+    let shop = committed();
+    shop.write("shop/k8s/web.yaml", web(2, "1.0") + " x: [\n");
+    shop.write("shop/k8s/shop.example.com.yaml", CLAIM.replace("uploads", "media"));
+    commit(&shop, "Break it");
+    let on_host = web(2, "1.0").replace("spec: {containers", "spec: {hostPID: true, containers");
+    shop.write("shop/k8s/web.yaml", on_host);
+    run_git(&shop, &["rm", "--quiet", "k8s/shop.example.com.yaml"]);
+    run_git(&shop, &["mv", "k8s/claim.yaml", "k8s/claim.example.yaml"]);
+
+    let run = shop.run(&["diff"]).exits(0);
+    let loss = "DATA-LOSS: deletes PersistentVolumeClaim shop/media";
+    assert_prints(&run, &[loss, "DENIED by policy host", "its objects count as new"]);
+    assert!(!run.stdout.contains("shop/uploads"), "{}", run.stdout);
+}

@@ -1,5 +1,6 @@
 //! Sets aside the files of plain folders that no plan can hold, or whose effect would be a guess.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_change::request::{
@@ -37,17 +38,26 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
     let config = rules.config();
     let mut set_aside = SetAside::default();
     let salt = salt_for_secrets(&changes.files);
+    let examples = examples_among(&changes.files);
     for file in std::mem::take(&mut changes.files) {
         if !deployers(config, &file.path).iter().any(|target| rules.includes(target.environment)) {
             continue;
         }
         let path = format!("{}{}", changes.prefix, file.path);
-        if !rules.is_project()
-            && let Some(doubt) = doubt_about(&file)
-        {
-            set_aside.notes.push(format!("{path}, {doubt}"));
+        if !rules.is_project() && examples.contains(&file.path) {
+            set_aside.notes.push(format!("{path}, whose name says that it is an example"));
             set_aside.states.insert(path, ReadState::NotUnderstood);
             continue;
+        }
+        if !rules.is_project() && is_repaired(&file) {
+            let note = format!("{path}, which was no valid YAML before the change");
+            if !adds_lines(&file) {
+                set_aside.notes.push(note);
+                set_aside.states.insert(path, ReadState::NotUnderstood);
+                continue;
+            }
+            // A new line may be dangerous, so the file keeps its rows.
+            set_aside.notes.push(format!("the old {note}; its objects count as new"));
         }
         match plannable(&file, salt.as_deref()) {
             Ok(plannable) => {
@@ -84,21 +94,32 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
     set_aside
 }
 
-/// Why the objects of a manifest would not tell what changes in a cluster.
-fn doubt_about(file: &ChangedFile) -> Option<&'static str> {
-    if !object::is_manifest_name(&file.path) {
-        return None;
-    }
-    let name = split(&file.path).1;
-    if name.contains(".example.") || name.contains(".sample.") {
-        return Some("whose name says that it is an example");
-    }
-    // All its objects would seem to be new.
-    let [old, new] = [&file.before, &file.after].map(|bytes| {
-        let text = str::from_utf8(bytes.as_deref()?).ok()?;
-        Some(read::documents(text, &Limits::default()).is_ok())
+/// The files with a name like `secret.example.yaml`, unless their objects come from or go to another file.
+fn examples_among(files: &[ChangedFile]) -> BTreeSet<String> {
+    let (examples, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| {
+        let stem = file.path.rsplit_once('.').map_or("", |(stem, _)| stem);
+        object::is_manifest_name(&file.path)
+            && (stem.ends_with(".example") || stem.ends_with(".sample"))
     });
-    (old == Some(false) && new == Some(true)).then_some("which was no valid YAML before the change")
+    let of_others = LazyCell::new(|| {
+        BTreeSet::from_iter(others.into_iter().flat_map(texts).flat_map(object_ids))
+    });
+    let is_apart =
+        |file: &&ChangedFile| !texts(file).flat_map(object_ids).any(|id| of_others.contains(&id));
+    examples.into_iter().filter(is_apart).map(|file| file.path.clone()).collect()
+}
+
+/// Whether a manifest parses only after the change. All its objects then seem to be new.
+fn is_repaired(file: &ChangedFile) -> bool {
+    let parses = |text| read::documents(text, &Limits::default()).is_ok();
+    object::is_manifest_name(&file.path)
+        && matches!(*Vec::from_iter(texts(file)), [old, new] if !parses(old) && parses(new))
+}
+
+/// Whether an edit does more than indent or remove lines.
+fn adds_lines(file: &ChangedFile) -> bool {
+    let mut sides = texts(file).map(|text| BTreeSet::from_iter(text.lines().map(str::trim)));
+    sides.next().zip(sides.next()).is_some_and(|(old, new)| !new.is_subset(&old))
 }
 
 /// Without a project, nothing says what deploys a plain folder. So nobody knows the effect of values and

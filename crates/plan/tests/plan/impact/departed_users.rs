@@ -209,9 +209,12 @@ fn an_alert_may_move_to_a_new_rule() {
         rule
     };
     const OLD: &str = "monitoring.coreos.com/PrometheusRule/shop/x";
-    for (alert, metric, is_lost) in
-        [("Down", "up", false), ("Other", "up", true), ("Down", "load", true)]
-    {
+    for (alert, metric, is_lost) in [
+        ("Down", "up", false),
+        ("Other", "up", true),
+        ("Down", "load", true),
+        ("Down", "up{job='a'}", true),
+    ] {
         let outcome = folder([rule("x", "Down", "up")])
             .update(OLD, "/spec/groups/0/rules", json!([]))
             .create(rule("y", alert, metric))

@@ -214,7 +214,7 @@ impl Engine {
     }
 
     /// The defaults of a chart also serve features that only its users switch on. Such a block is named by
-    /// the templates, and has `enabled: false` or changes nothing as a whole.
+    /// the templates and changes nothing as a whole, or it is for a subchart and has `enabled: false`.
     fn drop_switched_off(
         &self,
         side: &Side<'_>,
@@ -228,8 +228,9 @@ impl Engine {
             blocks.retain(|block| value_at(&given, block).is_none());
         }
         for block in blocks.iter().take(MAX_QUESTIONS) {
-            let is_disabled = value_at(&side.values, block)
-                .is_some_and(|settings| settings.at("enabled") == &Value::Bool(false));
+            let is_disabled = side.names.dependencies().any(|name| block.contains(name))
+                && value_at(&side.values, block)
+                    .is_some_and(|settings| settings.at("enabled") == &Value::Bool(false));
             if side.names.naming(block) == Naming::Path
                 && (is_disabled || self.ignores(side.source, block)?)
             {

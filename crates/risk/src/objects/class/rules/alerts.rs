@@ -58,11 +58,14 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     }
 }
 
-/// Takes out each alert for which another rule has one of the same name, on at least the same metrics.
+/// Takes out each alert for which another rule has one of the same name, on at least the same metrics
+/// and without a further matcher.
 fn drop_moved<'v>(old: &mut Vec<Alert<'v>>, mut elsewhere: Vec<Alert<'v>>) {
     old.retain(|alert| {
         let is_successor = |other: &Alert<'_>| {
-            other.name == alert.name && other.metrics.is_superset(&alert.metrics)
+            other.name == alert.name
+                && other.metrics.is_superset(&alert.metrics)
+                && !other.metrics.difference(&alert.metrics).any(|part| part.contains(['=', '~']))
         };
         let position = elsewhere.iter().position(is_successor);
         position.map(|position| elsewhere.swap_remove(position)).is_none()
