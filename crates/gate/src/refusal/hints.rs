@@ -18,7 +18,7 @@ impl Refusal {
                 | OpenError::Change(_)
                 | OpenError::Contradiction(_)
                 | OpenError::DerivedPlan { .. } => {
-                    "restore plan.json as it was planned (`git checkout {plan}/plan.json`), or plan again"
+                    "restore plan.json as it was planned (`git checkout {plan}/plan.json`, if it is committed), or plan again"
                 }
             },
             Self::TrustExpired { .. } => {
@@ -73,7 +73,7 @@ impl Refusal {
             }
             Self::BadApproval { unknown, spent, .. } => bad_approval_hint(*unknown, *spent),
             Self::Rejected(_) => {
-                "the same person can withdraw the rejection by approving; otherwise plan a different change"
+                "the same person can withdraw the rejection by approving; otherwise plan a different change, in a new pull request"
             }
             Self::NotStanding(_) | Self::NotUnsigned(_) => "plan the change, and ask for approvals",
             Self::Frozen { .. } => {
