@@ -48,19 +48,6 @@ fn a_commit_whose_target_is_gone_is_counted_as_not_understood() {
 }
 
 #[test]
-fn a_manifest_that_no_current_target_reads_is_judged_as_diff_judges_it() {
-    let shop = committed();
-    shop.write("shop/old/web.yaml", web(2, "1.0").replace("shop", "old"));
-    commit(&shop, "Add a directory");
-    shop.write("shop/old/web.yaml", web(0, "1.0").replace("shop", "old"));
-    commit(&shop, "Stop it");
-    run_git(&shop, &["rm", "--quiet", "-r", "old"]);
-    commit(&shop, "Remove it");
-    let run = shop.run(&["diff", "--history", "3"]).exits(0);
-    assert_prints(&run, &["3 of the last 3 commits", "Stop it OUTAGE"]);
-}
-
-#[test]
 fn alarms_beyond_the_list_are_counted() {
     let shop = committed();
     for round in 0..12 {

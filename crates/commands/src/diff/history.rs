@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use countersign_change::request::ReadState;
 use countersign_gate::standing::Terms;
 use countersign_manifest::document::effect::{Class, Flag};
-use countersign_manifest::object::is_manifest_name;
 use countersign_project::config::Exclude;
 use countersign_project::custody::masked::Masker;
 use countersign_project::git::{BranchStep, ObjectId};
@@ -186,8 +185,7 @@ pub fn judge_history(
         let mut diff = compare(&mut comparer, &range, not_deployed, &mut silent)?;
         let mut verdict = CommitVerdict::new(step, &diff, &terms, rules, &masker);
         // The targets of the tip may not fit an old commit. A search for each would be too slow.
-        let has_unread_manifest = diff.not_understood().iter().any(|path| is_manifest_name(path));
-        if (verdict.is_alarm() || has_unread_manifest)
+        if verdict.is_alarm()
             && !rules.is_project()
             && let Some(own) = rediscover(checkout, &range, rules, &mut silent)
             && own.config().environments != rules.config().environments
