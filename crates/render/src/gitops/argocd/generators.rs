@@ -199,7 +199,9 @@ impl Generators<'_> {
         };
         // An empty list turns a matrix off, whatever its other generator would find.
         let list = second.at("list");
-        if list.is_object() && list.list("elements").is_empty() && !list.has("elementsYaml") {
+        let is_off =
+            list.is_object() && list.list("elements").is_empty() && !list.has("elementsYaml");
+        if is_off && self.context.engine.setup.reads_more {
             return Ok(Vec::new());
         }
         let mut all = Vec::new();
