@@ -1,6 +1,7 @@
 //! Checks class, flags and blast radius against the numbered reference cases.
 
 mod access;
+mod admission;
 mod alarms;
 mod application_sources;
 mod cloud_alarms;
