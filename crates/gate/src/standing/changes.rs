@@ -78,13 +78,13 @@ impl Terms {
         }
         for (change, assessment) in assessed() {
             let unexamined =
-                format!("no risk rule examines the change of {}", display_id(&change.id));
+                || format!("no risk rule examines the change of {}", display_id(&change.id));
             if assessment.is_guess() {
-                return Err(unexamined);
+                return Err(unexamined());
             }
             // No rule knows what a variable means to its program, so the signers must have named it.
             if assessment.has_unexamined_value() && !self.names_each_value(change) {
-                return Err(format!("{unexamined}, so `--field` has to name each value exactly"));
+                return Err(unexamined() + ", so `--field` has to name each value exactly");
             }
         }
         Ok(())

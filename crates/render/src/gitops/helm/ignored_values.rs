@@ -184,7 +184,7 @@ impl Engine {
             doubts.retain(|(doubt, _)| *doubt != Doubt::Edited);
         }
         doubts.sort();
-        if new.source.chart.is_local {
+        if new.source.chart.is_local && !doubts.is_empty() {
             self.drop_switched_off(&new, &mut doubts)?;
         }
 
