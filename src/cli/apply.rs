@@ -26,10 +26,9 @@ pub(super) fn run(
 
 /// Without `--trusted`, the apply that a hint names would be refused, or judged by other rules.
 fn repeat_trusted_in_hints(error: &WorkflowError, trusted: &Path) -> WorkflowError {
-    let trusted = shell_quote(&trusted.display().to_string());
     let complete = |part: &str| {
         if part.starts_with("countersign apply ") && !part.contains(" --trusted ") {
-            format!("{part} --trusted {trusted}")
+            part.to_owned() + &trusted_option(trusted)
         } else {
             part.to_owned()
         }
@@ -37,6 +36,11 @@ fn repeat_trusted_in_hints(error: &WorkflowError, trusted: &Path) -> WorkflowErr
     let hints = error.hints().iter();
     let hints = hints.map(|hint| Vec::from_iter(hint.split('`').map(complete)).join("`"));
     hints.fold(error.clone().without_hints(), WorkflowError::hint)
+}
+
+/// ` --trusted DIR`, to end a command with.
+pub(super) fn trusted_option(trusted: &Path) -> String {
+    format!(" --trusted {}", shell_quote(&trusted.display().to_string()))
 }
 
 /// Prints what an apply has done, or returns why it is not complete.

@@ -1,4 +1,4 @@
-//! `countersign verify --request`, and the report of a pull request check.
+//! `countersign verify --pr`, and the report of a pull request check.
 
 use std::collections::BTreeSet;
 

@@ -9,7 +9,7 @@ use countersign_project::workflow_error::WorkflowError;
 use countersign_terminal::session::Session;
 use serde_json::json;
 
-use super::request;
+use super::{apply, request};
 
 /// Check a plan and its approvals without access to its target
 ///
@@ -23,7 +23,7 @@ pub(super) struct VerifyArgs {
     plan: Option<PathBuf>,
     /// Check the checked-out pull request: each changed file of a target must match exactly one
     /// approved plan. `--trusted` must name a checkout of the protected branch
-    #[arg(long, visible_alias = "pr", conflicts_with_all = ["plan", "live", "approvals"])]
+    #[arg(long = "pr", visible_alias = "request", conflicts_with_all = ["plan", "live", "approvals"])]
     request: bool,
     /// Report problems with the pull request but exit successfully
     #[arg(long, requires = "request")]
@@ -42,9 +42,13 @@ pub(super) fn run(args: &VerifyArgs, session: &mut Session<'_, '_>) -> Result<Co
     };
     let request = VerifyRequest { plan, approvals: args.approvals.clone(), live: args.live };
     let (style, quiet) = (session.style(), session.quiet());
+    // Without it, the apply would be refused, or judged by other rules.
+    let trusted =
+        session.options().trusted.as_deref().map(apply::trusted_option).unwrap_or_default();
     let status = |page: &countersign_review::Page<'_>| {
         countersign_review::status(
             &countersign_review::Page { folder: page.folder.filter(|_| !quiet), ..*page },
+            &trusted,
             style,
         )
     };

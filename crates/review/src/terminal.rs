@@ -25,9 +25,14 @@ pub fn file_diffs(files: &[FileChange], style: Style) -> String {
     out.finish().trim_end().to_owned() + "\n"
 }
 
-/// The output of `status`: state, verdict, approvals and next step.
-pub fn status(page: &Page<'_>, style: Style) -> String {
-    let brief = page.summary();
+/// The output of `status`: state, verdict, approvals and next step. A command in that step gets `options`.
+pub fn status(page: &Page<'_>, options: &str, style: Style) -> String {
+    let mut brief = page.summary();
+    for span in brief.next.iter_mut().flatten() {
+        if let Span::Command(command) = span {
+            command.push_str(options);
+        }
+    }
     let mut sheet = TerminalWriter::new(style);
     title(&mut sheet, &brief);
     let (policies, digest) = (

@@ -15,6 +15,8 @@ fn comment_receipt_and_audit_say_who_accepted_what() {
     office.says("cs status --requests", 0, "countersign approve --pr one");
 
     let approve = "cs approve --request one --key ../bob --digest $(digest $(new_plan)) --acknowledge data-loss";
+    let neither = approve.replace(" --acknowledge data-loss", "");
+    office.says(&neither, 10, "`--accept=data_loss --acknowledge data-loss`");
     office.says(approve, 10, "data_loss denies the plan, and --accept does not name it");
     office.says(&format!("{approve} --accept data_loss"), 0, "Pushed to branch one");
     office.says("git pull -q origin one; check", 0, "");

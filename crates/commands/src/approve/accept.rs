@@ -28,28 +28,30 @@ fn messages(rule: AcceptableRule, examined: &OfflineChecks) -> Vec<String> {
     own.map(|finding| finding.message.clone()).collect()
 }
 
-/// Says what `--accept` accepts. With `--digest`, it must name every rule that denies the plan.
-pub(super) fn check_option(
+/// Says what `--accept` accepts.
+pub(super) fn note_accepted(
     args: &ApproveRequest,
     reviewed: &PlanUnderReview<'_>,
     session: &mut Session<'_>,
-) -> Result<(), WorkflowError> {
-    let denials = reviewed.denials_to_accept();
-    for rule in Denial::rules(denials) {
-        let messages = messages(rule, &reviewed.examined);
-        if args.accept.contains(&rule) {
-            for message in messages {
-                session.note(&format!("You accept {rule}: {message}"));
-            }
-        } else if !args.digest.is_empty() {
-            let message = format!("policy {rule} denies the plan, and --accept does not name it");
-            let all = Denial::rule_list(denials);
-            return Err(WorkflowError::new(Code::PolicyDenied, message)
-                .because_all(&messages)
-                .hint(format!(
-                    "if this is intended, accept it for this plan: add `--accept={all}`"
-                )));
+) {
+    let rules = Denial::rules(reviewed.denials_to_accept());
+    for rule in rules.into_iter().filter(|rule| args.accept.contains(rule)) {
+        for message in messages(rule, &reviewed.examined) {
+            session.note(&format!("You accept {rule}: {message}"));
         }
     }
-    Ok(())
+}
+
+/// Fails unless `--accept` names every rule that denies the plan.
+pub(super) fn check_option(
+    args: &ApproveRequest,
+    reviewed: &PlanUnderReview<'_>,
+) -> Result<(), WorkflowError> {
+    let rules = Denial::rules(reviewed.denials_to_accept());
+    let Some(rule) = rules.into_iter().find(|rule| !args.accept.contains(rule)) else {
+        return Ok(());
+    };
+    let message = format!("policy {rule} denies the plan, and --accept does not name it");
+    Err(WorkflowError::new(Code::PolicyDenied, message)
+        .because_all(&messages(rule, &reviewed.examined)))
 }

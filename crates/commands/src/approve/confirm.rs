@@ -27,15 +27,16 @@ pub(super) fn confirm(
     show_signing_key(person, session);
     show_plans(plans, session);
     for reviewed in plans {
-        if args.digest.is_empty() {
-            accept::check_option(args, reviewed, session)?;
-        } else {
-            check_digest(args, reviewed.examined.plan(), plans.len())?;
-            accept::check_option(args, reviewed, session)?;
-            check_acknowledgements(args, reviewed.examined.plan(), plans)?;
-        }
+        accept::note_accepted(args, reviewed, session);
     }
     if !args.digest.is_empty() {
+        for reviewed in plans {
+            let plan = reviewed.examined.plan();
+            check_digest(args, plan, plans.len())?;
+            let hint = |error: WorkflowError| error.hint(missing_options(args, plans));
+            accept::check_option(args, reviewed).map_err(hint)?;
+            check_acknowledgements(args, plan).map_err(hint)?;
+        }
         return Ok(());
     }
     question(args, plans).ask(session)
@@ -43,11 +44,15 @@ pub(super) fn confirm(
 
 /// What is asked before these plans are signed.
 pub(super) fn question(args: &ApproveRequest, plans: &[&PlanUnderReview<'_>]) -> Question {
-    let denials = plans.iter().flat_map(|reviewed| reviewed.denials_to_accept());
-    let unnamed: Vec<Denial> =
-        denials.filter(|denial| !args.accept.contains(&denial.rule)).cloned().collect();
+    let unnamed = unaccepted_denials(args, plans);
     let plans: Vec<&Plan> = plans.iter().map(|reviewed| reviewed.examined.plan()).collect();
     Question::new(&plans, &unnamed)
+}
+
+/// The denials that `--accept` does not name.
+fn unaccepted_denials(args: &ApproveRequest, plans: &[&PlanUnderReview<'_>]) -> Vec<Denial> {
+    let denials = plans.iter().flat_map(|reviewed| reviewed.denials_to_accept());
+    denials.filter(|denial| !args.accept.contains(&denial.rule)).cloned().collect()
 }
 
 /// Fails unless the person confirms having seen the rejections that no longer count.
@@ -141,32 +146,38 @@ fn dangers(plan: &Plan) -> impl Iterator<Item = Acknowledgement> {
     present.map(Acknowledgement::Class).chain(unknown)
 }
 
-/// Fails unless `--acknowledge` names each danger of `plan`. The hint has those of `all` plans, so
-/// that following it once is enough.
-fn check_acknowledgements(
-    args: &ApproveRequest,
-    plan: &Plan,
-    all: &[&PlanUnderReview<'_>],
-) -> Result<(), WorkflowError> {
-    let (message, condition) = match dangers(plan).find(|danger| !args.acknowledge.contains(danger))
-    {
+/// Fails unless `--acknowledge` names each danger of `plan`.
+fn check_acknowledgements(args: &ApproveRequest, plan: &Plan) -> Result<(), WorkflowError> {
+    let message = match dangers(plan).find(|danger| !args.acknowledge.contains(danger)) {
         None | Some(Acknowledgement::Rejection) => return Ok(()),
-        Some(Acknowledgement::Class(class)) => (
-            format!("the plan has changes of class {class}, and --acknowledge does not name it"),
-            "if this is intended",
-        ),
-        Some(Acknowledgement::EffectUnknown) => (
-            "the effect of the plan is unknown, and --acknowledge does not name that".to_owned(),
-            "if you have read its source diff",
-        ),
+        Some(Acknowledgement::Class(class)) => {
+            format!("the plan has changes of class {class}, and --acknowledge does not name it")
+        }
+        Some(Acknowledgement::EffectUnknown) => {
+            "the effect of the plan is unknown, and --acknowledge does not name that".to_owned()
+        }
     };
-    let option = |danger| match danger {
+    Err(WorkflowError::new(Code::Error, message))
+}
+
+/// A hint with all that a script still has to pass for any of the plans, so that following it once is enough.
+fn missing_options(args: &ApproveRequest, plans: &[&PlanUnderReview<'_>]) -> String {
+    let all_dangers = plans.iter().flat_map(|reviewed| dangers(reviewed.examined.plan()));
+    let unnamed = Vec::from_iter(all_dangers.filter(|danger| !args.acknowledge.contains(danger)));
+    let option = |danger: &Acknowledgement| match danger {
         Acknowledgement::Class(class) => format!("--acknowledge {class}"),
         Acknowledgement::EffectUnknown => "--acknowledge effect-unknown".to_owned(),
         Acknowledgement::Rejection => "--acknowledge rejection".to_owned(),
     };
-    let options: BTreeSet<String> =
-        all.iter().flat_map(|reviewed| dangers(reviewed.examined.plan())).map(option).collect();
-    let options = Vec::from_iter(options).join(" ");
-    Err(WorkflowError::new(Code::Error, message).hint(format!("{condition}, pass `{options}`")))
+    let mut options = BTreeSet::from_iter(unnamed.iter().map(option));
+    let denials = unaccepted_denials(args, plans);
+    if !denials.is_empty() {
+        options.insert(format!("--accept={}", Denial::rule_list(&denials)));
+    }
+    let condition = if unnamed.contains(&Acknowledgement::EffectUnknown) {
+        "if you have read the source diff and this is intended"
+    } else {
+        "if this is intended"
+    };
+    format!("{condition}, add `{}`", Vec::from_iter(options).join(" "))
 }

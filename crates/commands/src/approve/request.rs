@@ -1,4 +1,4 @@
-//! `approve --request` and `reject --request`: signs the plans of a pull request and pushes the
+//! `approve --pr` and `reject --pr`: signs the plans of a pull request and pushes the
 //! signatures, without a checkout of it.
 
 use countersign_core::document::exit_code::Code;

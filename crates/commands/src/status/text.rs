@@ -67,7 +67,7 @@ impl PlanStatus {
                 let awaits_job = self.merged_unapplied && self.state == PlanState::Ready;
                 let place = (!quiet && !awaits_job).then_some(place.as_str());
                 lines.push_str(&with_page(examined, place, |page| {
-                    countersign_review::status(page, style)
+                    countersign_review::status(page, "", style)
                 }));
                 if awaits_job && !quiet {
                     lines.push_str(&format!("  Next: {next}\n"));

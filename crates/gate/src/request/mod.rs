@@ -1,7 +1,7 @@
 //! Decides whether a change in Git may be merged, or was rightly merged.
 //!
 //! [`check()`] examines a pull request or a push that is at hand. It ends in [`judge()`], which the audit
-//! and `approve --request` call too, and [`admit()`] for the publisher. Only that makes a [`Mergeable`].
+//! and `approve --pr` call too, and [`admit()`] for the publisher. Only that makes a [`Mergeable`].
 
 mod account;
 mod admit;

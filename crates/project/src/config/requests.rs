@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::exclude::Exclude;
 
-/// What `verify --request` lets a pull request change without a plan. By default, nothing.
+/// What `verify --pr` lets a pull request change without a plan. By default, nothing.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
 pub struct Requests {

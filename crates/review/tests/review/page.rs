@@ -99,7 +99,7 @@ fn a_plan_that_waits_for_an_approval() {
     assert_snapshot!(text(&page));
     assert_snapshot!(
         "a_plan_that_waits_for_an_approval_status",
-        countersign_review::status(&page, Style::default())
+        countersign_review::status(&page, "", Style::default())
     );
 }
 
