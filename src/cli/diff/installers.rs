@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use countersign_manifest::document::effect::{Change, Effect, Renderer};
 use countersign_manifest::document::json::{list, text, walk_with_pointers};
 use countersign_manifest::kustomization::{resolve, resources, split};
-use countersign_manifest::object::{KUSTOMIZATION_NAMES, is_manifest_name};
+use countersign_manifest::object::is_manifest_name;
 use countersign_manifest::{Limits, read};
 use countersign_project::config::DirectoryTarget;
 use countersign_project::environment_names::environment_of_folder;
@@ -19,7 +19,7 @@ pub(super) fn assumptions(
     files: &RepositoryFiles,
 ) -> Vec<String> {
     [
-        about_installer(target, files),
+        about_installer(target, files).or_else(|| about_refused_defaults(target, effect)),
         about_release(target, files),
         about_namespace(target, effect, files),
         about_tag(target, files),
@@ -27,6 +27,17 @@ pub(super) fn assumptions(
     .into_iter()
     .flatten()
     .collect()
+}
+
+/// Whoever installs a chart may set the values that make its objects valid.
+fn about_refused_defaults(target: &DirectoryTarget, effect: &Effect) -> Option<String> {
+    let has_defaults = target.render == Some(Renderer::Helm) && target.helm.values.is_empty();
+    (has_defaults && !effect.will_not_apply.is_empty()).then(|| {
+        format!(
+            "{}/ is deployed with its default values; to give others, use `--render`",
+            target.path
+        )
+    })
 }
 
 /// A kustomization that nothing includes may be a base out of use, if overlays include those beside it.
@@ -72,8 +83,7 @@ pub(super) fn about_included_cluster<'e>(
 ) -> Option<String> {
     target.render.filter(|renderer| renderer.is_controller())?;
     let directory = target.path.as_str();
-    let mut paths = KUSTOMIZATION_NAMES.iter().filter_map(|name| resolve(directory, name));
-    let kustomization = files.document(&paths.find(|path| files.contains(path))?);
+    let kustomization = files.document(&files.kustomization(directory)?);
     let included =
         Vec::from_iter(resources(&kustomization).filter_map(|entry| resolve(directory, entry)));
     let inner = entry_points

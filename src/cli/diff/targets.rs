@@ -186,7 +186,7 @@ fn has_word(kustomization: &str, name: &str) -> bool {
 }
 
 fn kustomization_in(directory: &str, files: &RepositoryFiles) -> Option<String> {
-    object::KUSTOMIZATION_NAMES.iter().find_map(|name| files.text(&resolve(directory, name)?))
+    files.text(&files.kustomization(directory)?)
 }
 
 /// Names the HelmReleases that change in a folder which is built without following them.

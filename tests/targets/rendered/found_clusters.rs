@@ -24,6 +24,27 @@ fn files_that_declare_the_same_application_are_separate_clusters() {
 }
 
 #[test]
+fn roots_whose_directories_declare_the_same_applications_are_separate_clusters() {
+    let named = |name: &str, path: &str| {
+        application(&format!("path: {path}")).replace("name: app,", &format!("name: {name},"))
+    };
+    let team = without_project(&[
+        ("addons-eks.yaml", &named("addons-eks", "addons/eks")),
+        ("addons-k3s.yaml", &named("addons-k3s", "addons/k3s")),
+        ("addons/eks/a.yaml", &named("a", "large")),
+        ("addons/eks/b.yaml", &named("b", "shared")),
+        ("addons/k3s/a.yaml", &named("a", "small")),
+        ("addons/k3s/b.yaml", &named("b", "shared")),
+        ("large/a.yaml", &config_map("a")),
+        ("small/a.yaml", &config_map("a")),
+        ("shared/b.yaml", &config_map("b")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ small/a.yaml");
+    assert!(text.contains("in addons-k3s.") && text.contains("one -> two"), "{text}");
+    assert!(!text.contains("eks") && !text.contains("Conflict"), "{text}");
+}
+
+#[test]
 fn a_copy_of_a_root_application_is_no_second_cluster() {
     for (directory, count) in [("argo/dev/app", "1 to change"), ("app", "2 to change")] {
         let root = application(&format!("path: {directory}"));

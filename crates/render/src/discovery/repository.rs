@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use countersign_core::collect::CollectMap as _;
-use countersign_manifest::kustomization::{first_document, split};
+use countersign_manifest::kustomization::{first_document, resolve, split};
 use countersign_manifest::object;
 use countersign_project::files::{self, FileError, Folder, RawEntryKind};
 use countersign_project::git::{GitEnvironment, GitError, ObjectId, Repository};
@@ -150,6 +150,13 @@ impl RepositoryFiles {
     pub fn document(&self, path: &str) -> Value {
         let text = self.text(path).unwrap_or_default();
         first_document(text.as_bytes()).ok().flatten().unwrap_or_default()
+    }
+
+    /// The path of the kustomization in a directory.
+    pub fn kustomization(&self, directory: &str) -> Option<String> {
+        let mut paths =
+            object::KUSTOMIZATION_NAMES.iter().filter_map(|name| resolve(directory, name));
+        paths.find(|path| self.contains(path))
     }
 
     /// Whether a file is a chart's `Chart.yaml`, or seems to declare Kubernetes objects. It is not
