@@ -11,6 +11,7 @@ use countersign_manifest::document::root_module::PlannedChange;
 use countersign_plan::built::marks::Cause;
 use countersign_risk::objects::assessment::{Assessment, RETAINED_RULE};
 use countersign_risk::objects::object_fields::is_workload;
+use countersign_risk::objects::precautions::is_precaution;
 
 use super::built::{self, Story};
 use super::lost_comments::LostComments;
@@ -32,6 +33,8 @@ pub(crate) struct ChangeItem {
     pub class: Class,
     /// What a review calls that class.
     pub class_word: &'static str,
+    /// Whether it is an outage only because it restricts something.
+    pub is_precaution: bool,
     /// How certain the class is.
     pub certainty: Certainty,
     /// Security-relevant flags.
@@ -169,6 +172,8 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
             id: change.id.clone(),
             class: change.class,
             class_word: labels::class_of(change.class, assessment),
+            is_precaution: change.class == Class::Outage
+                && assessment.is_some_and(|assessment| is_precaution(assessment, &change.after)),
             certainty: change.certainty,
             flags: change.flags.iter().copied().collect(),
             action: Verb::of(&change.actions),

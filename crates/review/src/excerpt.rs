@@ -63,6 +63,20 @@ pub(super) fn unpaired(text: &str) -> Excerpt {
     Excerpt { whole: is_long(text).then(|| describe_line(text)), ..prefix(text) }
 }
 
+/// `key: (encrypted 01234567)`, if a line has a value of a SealedSecret. The digits change with it.
+pub(super) fn sealed(line: &str) -> Option<Excerpt> {
+    // The value begins with the size of an RSA block in two bytes: 256 or 512.
+    const STARTS: [&str; 8] = ["AQA", "AQB", "AQC", "AQD", "AgA", "AgB", "AgC", "AgD"];
+    let (key, value) = line.split_once(": ")?;
+    let is_ciphertext = STARTS.iter().any(|start| value.starts_with(start))
+        && value.bytes().all(|c| c.is_ascii_alphanumeric() || b"+/=".contains(&c));
+    (is_ciphertext && is_long(value) && !is_long(key)).then(|| {
+        let digest = Digest::of(value.as_bytes()).to_string();
+        let short = format!("{key}: (encrypted {digest:.8})");
+        Excerpt { text: sanitize(&short, TextKind::Source, usize::MAX), whole: None }
+    })
+}
+
 /// Excerpts both sides of a change, reducing long ones to the parts that differ.
 pub(super) fn pair(old: &str, new: &str) -> [Excerpt; 2] {
     let (before, after): (Vec<_>, Vec<_>) = changed_ranges(old, new).into_iter().unzip();

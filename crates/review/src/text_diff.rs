@@ -157,7 +157,9 @@ fn excerpts(hunk: &Hunk<'_>) -> BTreeMap<usize, Excerpt> {
         }
     }
     for (at, line) in long {
-        if line.side == Side::Both {
+        if let Some(sealed) = excerpt::sealed(line.text) {
+            shown.insert(at, sealed);
+        } else if line.side == Side::Both {
             shown.insert(at, excerpt::prefix(line.text));
         } else if !excerpt::is_readable(line.text) {
             shown.entry(at).or_insert_with(|| excerpt::unpaired(line.text));

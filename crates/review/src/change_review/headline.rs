@@ -68,7 +68,10 @@ pub(crate) fn headline(
 ) -> Headline {
     let mut headline = compose(plans, entries, edits, places, context);
     let room = MAX_COLUMNS.saturating_sub(headline.alarm.as_ref().map_or(0, String::len));
-    shorten_names(&mut headline.line, places, room);
+    if width(&headline.line) > room {
+        headline = compose(plans, entries, edits, &places.briefly(), context);
+    }
+    shorten_names(&mut headline.line, room);
     headline
 }
 

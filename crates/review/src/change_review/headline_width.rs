@@ -13,7 +13,7 @@ use crate::span::{Line, Span, plain};
 /// A sentence that is not needed is left out if the line would be wider than this.
 pub(super) const MAX_COLUMNS: usize = 100;
 
-/// A shorter name does not tell one place or object from another.
+/// A shorter name does not tell one object from another.
 const MIN_NAME_COLUMNS: usize = 20;
 
 pub(super) fn width(line: &[Span]) -> usize {
@@ -84,7 +84,7 @@ pub(super) fn short_alarm(
     let needs_places = places.reach_production(reached);
     let start = without_other_objects(&action);
     let mut with_short_names = sentence(start, short, needs_places);
-    shorten_names(&mut with_short_names, places, room);
+    shorten_names(&mut with_short_names, room);
     let candidates = [
         sentence(&action, whole, true),
         sentence(&action, short, true),
@@ -97,31 +97,20 @@ pub(super) fn short_alarm(
     fitting.unwrap_or_else(|| sentence(start, |id| Span::name(&id.kind), needs_places))
 }
 
-/// The last resort: takes the middle out of the names of places and objects, the longest first.
-pub(super) fn shorten_names(line: &mut Line, places: &Places, room: usize) {
-    let mut names = Vec::new();
-    for (position, span) in line.iter().enumerate() {
-        let name = match span {
-            Span::Object(id) => Some(id.name.as_str()),
-            Span::Untrusted(_) => places.names().find(|name| Span::name(*name) == *span),
-            Span::Text(_) | Span::Label(_) | Span::Command(_) => None,
-        };
-        names.extend(name.map(|name| (position, name.to_owned())));
-    }
-    names.sort_by_key(|(_, name)| std::cmp::Reverse(name.len()));
-    for (position, name) in names {
-        let excess = width(line).saturating_sub(room);
-        let length = name.len().saturating_sub(excess).max(MIN_NAME_COLUMNS);
-        let (Some(span), Some(short)) = (line.get_mut(position), without_middle(&name, length))
-        else {
-            continue;
-        };
-        *span = match &*span {
-            Span::Object(id) => Span::Object(IdParts { name: short, ..IdParts::clone(id) }.into()),
-            Span::Text(_) | Span::Label(_) | Span::Untrusted(_) | Span::Command(_) => {
-                Span::name(short)
-            }
-        };
+/// The last resort: takes the middle out of the names of objects, the longest first.
+pub(super) fn shorten_names(line: &mut Line, room: usize) {
+    let mut excess = width(line).saturating_sub(room);
+    let ids = line
+        .iter_mut()
+        .filter_map(|span| if let Span::Object(id) = span { Some(id) } else { None });
+    let mut ids = Vec::from_iter(ids);
+    ids.sort_by_key(|id| std::cmp::Reverse(id.name.len()));
+    for id in ids {
+        let length = id.name.len().saturating_sub(excess).max(MIN_NAME_COLUMNS);
+        if let Some(short) = without_middle(&id.name, length) {
+            excess = excess.saturating_sub(id.name.len() - short.len());
+            *id = IdParts { name: short, ..IdParts::clone(id) }.into();
+        }
     }
 }
 

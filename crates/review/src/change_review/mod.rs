@@ -179,6 +179,7 @@ impl<'c> ChangeReview<'c> {
         let entries = rows::merge_places(&plans, &places);
         let mut rows = releases::nest(rows::rows(&entries, &places, context.detail));
         if context.detail == Detail::Folded {
+            repeated_values::drop_from_sets(&mut rows);
             repeated_values::drop_from_releases(&mut rows);
         }
         let all_edits = || plans.iter().flat_map(|plan| &plan.edits);

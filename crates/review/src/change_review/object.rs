@@ -89,6 +89,8 @@ pub(crate) struct Risk {
     pub(crate) word: Option<&'static str>,
     /// Whether its outage or loss needs a later trigger.
     pub(crate) is_only_possible: bool,
+    /// Whether its outage is no alarm, because nothing shows who suffers.
+    pub(crate) is_precaution: bool,
     /// Whether the target refuses the change.
     pub(crate) is_blocked: bool,
     pub(crate) flags: BTreeSet<Flag>,
@@ -107,13 +109,26 @@ impl Risk {
             class: item.class,
             word: (is_verbose || item.class >= Class::Outage).then_some(item.class_word),
             is_only_possible: item.class >= Class::Outage && item.certainty == Certainty::Possible,
+            is_precaution: item.is_precaution,
             is_blocked: item.is_blocked(),
             flags: flags.collect(),
         }
     }
 
     pub(crate) fn is_dangerous(&self) -> bool {
-        self.class >= Class::Outage || self.is_blocked || labels::grave_flag(&self.flags).is_some()
+        self.class >= Class::Outage || self.is_alarm()
+    }
+
+    /// Whether it is dangerous, and not only a precaution.
+    pub(super) fn is_alarm(&self) -> bool {
+        self.alarming_class().is_some()
+            || self.is_blocked
+            || labels::grave_flag(&self.flags).is_some()
+    }
+
+    /// Its class, if that is reason enough for an alarm.
+    pub(super) fn alarming_class(&self) -> Option<Class> {
+        Some(self.class).filter(|class| *class >= Class::Outage && !self.is_precaution)
     }
 
     /// `OUTAGE`, `BLOCKED`, `[privilege]`
@@ -125,7 +140,7 @@ impl Risk {
 
     /// A sort key that puts the worst first.
     pub(crate) fn rank(&self) -> impl Ord + use<> {
-        let grave_class = Some(self.class).filter(|class| *class >= Class::Outage);
+        let grave_class = self.alarming_class();
         let is_known = self.word != Some(labels::UNEXAMINED_DELETION);
         let flag = self.flags.iter().map(|flag| labels::gravity(*flag)).max().unwrap_or_default();
         let is_sure = grave_class.is_none() || !self.is_only_possible;

@@ -49,7 +49,7 @@ pub(super) fn danger(
         |holds: fn(&ObjectChange) -> bool| entries.iter().position(|entry| holds(entry.first));
     let errors = || plans.iter().flat_map(|plan| &plan.page.plan.effect.will_not_apply);
     let only_drops_fields = errors().all(ApplyError::is_dropped_field);
-    let has_danger = entries.iter().any(|entry| entry.first.description.risk.is_dangerous());
+    let has_danger = entries.iter().any(|entry| entry.first.description.risk.is_alarm());
     // An object that only loses an unknown field has all its other effects.
     let worst = match if only_drops_fields && has_danger { 0 } else { error_count } {
         0 if may_be_no_loss(entries.first()?.first) => {
@@ -65,10 +65,11 @@ pub(super) fn danger(
                 plan.page.plan.effect.will_not_apply.iter().all(ApplyError::is_dropped_field)
             });
             entries.iter().position(|entry| {
-                let Risk { class, word, .. } = entry.first.description.risk;
-                let is_known = word != Some(labels::UNEXAMINED_DELETION);
-                (class == Class::DataLoss && is_known && !entry.first.is_refused)
-                    || (class == Class::Outage && !entry.plans.is_disjoint(&applying))
+                let risk = &entry.first.description.risk;
+                let (class, is_known) =
+                    (risk.alarming_class(), risk.word != Some(labels::UNEXAMINED_DELETION));
+                (class == Some(Class::DataLoss) && is_known && !entry.first.is_refused)
+                    || (class == Some(Class::Outage) && !entry.plans.is_disjoint(&applying))
             })
         }
     };
@@ -101,8 +102,8 @@ pub(super) fn danger(
     let object = entries.get(worst)?.first;
     let risk = &object.description.risk;
     let blocked = position_where(|object| object.description.risk.is_blocked);
-    let (word, position) = match (risk.word.filter(|_| risk.class >= Class::Outage), blocked) {
-        _ if risk.class == Class::Outage && risk.is_only_possible => {
+    let (word, position) = match (risk.alarming_class().and(risk.word), blocked) {
+        _ if risk.alarming_class() == Some(Class::Outage) && risk.is_only_possible => {
             ("OUTAGE (possible)".to_owned(), worst)
         }
         (Some(word), _) if object.is_conditional || object.description.verb == Verb::Move => {

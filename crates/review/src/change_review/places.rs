@@ -12,13 +12,15 @@ use countersign_project::environment_names::is_variant_folder;
 use super::object::Part;
 use super::{ChangeContext, group_by};
 use crate::span::{Line, Span};
-use crate::{DraftOf, Page, may_be_of_other_environment};
+use crate::{DraftOf, Page, labels, may_be_of_other_environment};
 
 /// The positions of some plans among those of a change.
 pub(crate) type PlanSet = BTreeSet<usize>;
 
 /// A sentence names up to this many places, and counts more.
 const MAX_IN_SENTENCE: usize = 2;
+/// A brief sentence counts the places with longer names.
+const MAX_BRIEF_NAME_BYTES: usize = 12;
 
 /// Something that is said once for several plans.
 #[derive(Clone, Debug)]
@@ -28,7 +30,7 @@ pub(crate) struct Placed<T> {
     pub(crate) places: Line,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     name: String,
     /// `None` if nothing tells.
@@ -38,7 +40,7 @@ struct Place {
 }
 
 /// The place of each plan.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Places {
     /// `None` for the edits that no target reads.
     of_plans: Vec<Option<Place>>,
@@ -46,6 +48,8 @@ pub(crate) struct Places {
     count: usize,
     /// Whether even a single place tells the reader something.
     is_one_of_several: bool,
+    /// Whether sentences only count the places with long names.
+    is_brief: bool,
 }
 
 impl Places {
@@ -61,7 +65,13 @@ impl Places {
             count: of_plans.iter().flatten().collect::<BTreeSet<_>>().len(),
             of_plans,
             is_one_of_several: context.has_several_clusters && has_cluster && has_names,
+            is_brief: false,
         }
+    }
+
+    /// The same places, for a sentence that has no room for long names. The rows have those.
+    pub(super) fn briefly(&self) -> Self {
+        Self { is_brief: true, ..self.clone() }
     }
 
     fn of(&self, plans: &PlanSet) -> BTreeSet<&Place> {
@@ -76,13 +86,6 @@ impl Places {
         let names: Vec<Line> =
             self.of(plans).iter().map(|place| vec![Span::name(&place.name)]).collect();
         names.join(&Span::text(", "))
-    }
-
-    /// All that a sentence may call a place.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
-        self.of_plans.iter().flatten().flat_map(|place| {
-            place.environment.iter().map(Label::as_str).chain([place.name.as_str()])
-        })
     }
 
     /// Whether a plan is known to be for the environment of this name.
@@ -130,17 +133,28 @@ impl Places {
         let told: BTreeSet<_> = except.iter().map(|place| name_of(place)).collect();
         let all: BTreeSet<_> = places.into_iter().map(name_of).collect();
         let names = Vec::from_iter(all.difference(&told));
-        let noun = if by_environment { "environments" } else { "targets" };
+        let noun = if by_environment { "environment" } else { "target" };
+        let fits = |name: &str| !self.is_brief || name.len() <= MAX_BRIEF_NAME_BYTES;
+        let counted = |count: usize, adjective: &str| {
+            labels::count(count as u64, &format!("{adjective}{noun}"))
+        };
         match names.as_slice() {
-            few if few.len() <= MAX_IN_SENTENCE => {
+            few if few.len() <= MAX_IN_SENTENCE && few.iter().all(|(_, name)| fits(name)) => {
                 let names: Vec<Line> = few.iter().map(|(_, name)| vec![Span::name(name)]).collect();
                 names.join(&Span::text(" and "))
             }
-            [(false, production), others @ ..] => {
-                let others = format!(" and {} other {noun}", others.len());
-                vec![Span::name(production), Span::text(others)]
+            [(false, name), others @ ..] => {
+                let production =
+                    if fits(name) { Span::name(name) } else { Span::text("production") };
+                let rest = format!(" and {}", counted(others.len(), "other "));
+                [production]
+                    .into_iter()
+                    .chain((!others.is_empty()).then(|| Span::text(rest)))
+                    .collect()
             }
-            many => vec![Span::text(format!("{} {noun}", many.len()))],
+            many => {
+                vec![Span::text(counted(many.len(), if told.is_empty() { "" } else { "other " }))]
+            }
         }
     }
 

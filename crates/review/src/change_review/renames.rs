@@ -296,8 +296,11 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
         description.verb = Verb::Rename;
         old.renamed_to = Some(new.id);
     }
-    description.risk.flags.extend(new.description.risk.flags);
+    description.risk.flags.extend(&new.description.risk.flags);
     description.risk.is_blocked |= new.description.risk.is_blocked;
+    description.risk.is_precaution = [&description.risk, &new.description.risk]
+        .iter()
+        .all(|risk| risk.alarming_class().is_none());
     if new.description.risk.class > description.risk.class {
         description.risk.class = new.description.risk.class;
         description.risk.word = new.description.risk.word;

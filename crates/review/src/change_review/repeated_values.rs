@@ -1,4 +1,5 @@
-//! Leaves out a value of a release if a row below it has the same edit as a rendered field.
+//! Leaves out a value if the row of what is made from it has the same edit: an object of a release, or an
+//! Application of an ApplicationSet.
 
 use std::collections::HashMap;
 
@@ -7,9 +8,12 @@ use countersign_manifest::image::Image;
 use super::object::Part;
 use super::rows::Row;
 use crate::field_change::FieldView;
+use crate::span::Span;
 
 /// Where a HelmRelease and an Application have the values of a chart.
 const VALUES: [&str; 2] = ["/spec/values/", "/spec/source/helm/valuesObject/"];
+/// How `source` and `sources` begin in an ApplicationSet.
+const TEMPLATE_SOURCES: &str = "/spec/template/spec/source";
 
 /// What a value and the field that it becomes have in common.
 #[derive(PartialEq, Eq, Hash)]
@@ -18,6 +22,39 @@ struct Setting {
     name: String,
     before: Option<String>,
     after: Option<String>,
+}
+
+/// Puts a note in place of the edited sources in the template of an ApplicationSet.
+pub(super) fn drop_from_sets(rows: &mut [Row]) {
+    let mut applications = HashMap::new();
+    for row in rows.iter() {
+        let edits = source_edits(row, "/spec/source");
+        if !edits.is_empty() {
+            applications.entry((edits, row.plans.clone())).or_insert_with(|| row.subject.clone());
+        }
+    }
+    for row in rows.iter_mut().filter(|row| !row.description.risk.is_dangerous()) {
+        let key = (source_edits(row, TEMPLATE_SOURCES), row.plans.clone());
+        // One line is read faster than looked up.
+        let is_long = key.0.len() > 1 || row.description.fields().any(|field| field.is_text);
+        if let Some(subject) = applications.get(&key).filter(|_| is_long) {
+            let is_repeated = |field: &FieldView| field.path.as_str().starts_with(TEMPLATE_SOURCES);
+            row.description.parts.retain(|part| !part.field().is_some_and(is_repeated));
+            let start = vec![Span::text("Its template has the same edit as ")];
+            row.description
+                .parts
+                .push(Part::Note([start, subject.clone(), vec![Span::text(".")]].concat()));
+        }
+    }
+}
+
+/// The edits of the fields whose paths begin with `start`, each with the rest of its path.
+fn source_edits(row: &Row, start: &str) -> Vec<Setting> {
+    let edit = |field: &FieldView| {
+        let name = field.path.as_str().strip_prefix(start)?.to_owned();
+        Some(Setting { name, before: field.before.clone(), after: field.after.clone() })
+    };
+    row.description.fields().filter_map(edit).collect()
 }
 
 /// Takes nested rows. Values with equal edits stay, since the chart may ignore one of them.

@@ -22,3 +22,14 @@ fn an_alarm_fits_one_line_and_names_production() {
         assert!(line.len() <= 100 && line.contains("prod"), "{line}");
     }
 }
+
+#[test]
+fn a_first_line_counts_places_whose_names_have_no_room() {
+    let edit =
+        update("/ConfigMap/shop/a", json!({"data": {"a": "1"}}), json!({"data": {"a": "2"}}));
+    let names = ["staging-in-the-first-region-of-europe", "staging-in-the-second-region-of-europe"];
+    let plans = names.map(|name| plan(name, std::slice::from_ref(&edit)));
+    let [text, _] = print(&plans, ChangeContext::default());
+    let line = text.lines().next().unwrap();
+    assert!(line.ends_with("ConfigMap shop/a in 2 environments."), "{text}");
+}

@@ -95,8 +95,8 @@ fn changes_far_apart_in_one_line_are_all_shown() {
 fn a_long_line_can_stand_anywhere() {
     let certificate = "QUJD".repeat(800);
     let wide = "日本語のダッシュボード、".repeat(200);
-    let sealed = format!("{}+/={}", "AgBy3i4OJSWK".repeat(60), "x".repeat(500_000));
-    for value in [&certificate, &wide, &sealed] {
+    let archive = format!("{}+/={}", "H4sI3i4OJSWK".repeat(60), "x".repeat(500_000));
+    for value in [&certificate, &wide, &archive] {
         let annotated = |value: &str| json!({"metadata": {"annotations": {"a/b": value}}});
         let file = |text: &str| Some(format!("metadata:\n  annotations:\n    a/b: {text}\nx: 1\n"));
         let next = format!("{value}Z");

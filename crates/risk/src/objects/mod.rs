@@ -8,6 +8,7 @@ pub mod facts;
 pub mod label_selector;
 pub mod object_fields;
 pub mod observed;
+pub mod precautions;
 pub(crate) mod selectors;
 pub mod stack_walk;
 pub mod validate;

@@ -159,7 +159,8 @@ fn a_missing_fact_never_lowers_a_class() {
 #[test]
 fn one_more_change_lowers_no_other_but_by_a_rule_on_the_graph_after() {
     /// Rules that read what the other changes leave behind.
-    const AFTER: [&str; 6] = [
+    const AFTER: [&str; 7] = [
+        "claim.volume",
         "config.needed",
         "config.key-needed",
         "service.still-named",

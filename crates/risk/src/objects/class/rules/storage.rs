@@ -3,7 +3,9 @@
 use countersign_manifest::document::effect::{Flag, Known};
 use countersign_manifest::subset::quantity_in_nanos;
 
-use crate::objects::class::aliases::{CERTAIN, DATA_LOSS, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
+use crate::objects::class::aliases::{
+    CERTAIN, DATA_LOSS, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
+};
 use crate::objects::class::change_kind::ChangeKind;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
@@ -61,10 +63,18 @@ fn check_claim_deletion(context: &RuleContext<'_>, out: &mut Findings) {
         out.add(DATA_LOSS, UNKNOWN, rule, "its volume may be deleted");
         return;
     };
+    let mut mounts = context.incoming(edge_types::CLAIM).peekable();
+    let loses_all_users = mounts.peek().is_some() && mounts.all(|edge| !edge.after);
     match (fact.bound, fact.reclaim.as_str(), fact.mounted) {
         (Known::No, _, _) => out.add(MUTATING, CERTAIN, rule, "holds no volume yet"),
         (Known::Unread, _, _) | (Known::Yes, "", _) => {
             out.add(DATA_LOSS, UNKNOWN, rule, "its volume may be deleted");
+        }
+        (Known::Yes, "Retain", Known::Yes) if loses_all_users => {
+            let says = "the pods that mounted it stop doing so; its volume is kept, but no claim finds it again";
+            out.add(DISRUPTIVE, POSSIBLE, rule, says);
+            out.flag(Flag::Irreversible, rule, "");
+            out.leave_to_people();
         }
         (Known::Yes, "Retain", Known::Yes) => {
             out.add(OUTAGE, POSSIBLE, rule, "pods that mount it cannot start again");

@@ -18,7 +18,7 @@ mod parallel_routes;
 mod restrictions;
 mod service_users;
 mod unnamed;
-mod unread_keys;
+pub(super) mod unread_keys;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;

@@ -17,11 +17,12 @@ use crate::objects::object_fields::{expands, has_text, list, members, text};
 pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let (old, new) = written_keys(change.before).zip(written_keys(change.after))?;
     let kept = BTreeSet::from_iter(new.keys().copied());
-    let lost = &BTreeSet::from_iter(old.keys().copied()) - &kept;
+    let writer = graph.node(&change.id)?;
+    let lost = lost_keys(writer);
     if lost.is_empty() {
         return None;
     }
-    let secret = written_secrets(graph, graph.node(&change.id)?, Side::Before).pop()?;
+    let secret = written_secrets(graph, writer, Side::Before).pop()?;
     graph.request(|lists| required_lists::mentions(lists, &secret.name));
     let names_any = |object: &Value, keys: &BTreeSet<&str>| names_key(object, keys, &secret.name);
     let readers: Vec<(&Node<'_>, &Value)> = graph
@@ -61,6 +62,13 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
         .then(|| Evidence::KeysRenamed.edge(&change.id, reader.id))
 }
 
+/// The keys that an edited SealedSecret or ExternalSecret is known to stop writing.
+pub(in crate::objects::facts) fn lost_keys<'o>(writer: &Node<'o>) -> BTreeSet<&'o str> {
+    let [old, new] = Side::BOTH.map(|side| writer.on(side).and_then(written_keys));
+    let Some((old, new)) = old.zip(new) else { return BTreeSet::new() };
+    old.into_keys().filter(|key| !new.contains_key(key)).collect()
+}
+
 /// Whether an object has a Secret in `envFrom`, and mounts no files of it.
 fn takes_only_variables(object: &Value, secret: &str) -> bool {
     let mut sources = walk(object).flat_map(|part| list(part, "/envFrom"));
@@ -69,7 +77,11 @@ fn takes_only_variables(object: &Value, secret: &str) -> bool {
 }
 
 /// Whether an object has one of the `keys` anywhere but in a reference to another Secret.
-fn names_key(object: &Value, keys: &BTreeSet<&str>, secret: &str) -> bool {
+pub(in crate::objects::facts) fn names_key(
+    object: &Value,
+    keys: &BTreeSet<&str>,
+    secret: &str,
+) -> bool {
     let mentions = walk(object).filter_map(Value::as_str).filter(|text| keys.contains(text));
     let of_others = walk(object).filter_map(|part| part.get("secretKeyRef")).filter(|reference| {
         keys.contains(text(reference, "/key")) && ![secret, ""].contains(&text(reference, "/name"))

@@ -1,0 +1,93 @@
+//! A restriction is an alarm only if something shows who suffers. It keeps its class either way.
+
+use super::diff::{with_programs, without_project};
+use super::nothing_invented::{WEB, review};
+
+fn network_policy(spec: &str) -> String {
+    format!(
+        "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {{name: web, namespace: shop}}\nspec: {{podSelector: {{}}, {spec}}}\n"
+    )
+}
+
+fn cilium_policy(spec: &str) -> String {
+    format!(
+        "apiVersion: cilium.io/v2\nkind: CiliumNetworkPolicy\nmetadata: {{name: web, namespace: shop}}\nspec: {{endpointSelector: {{}}, {spec}}}\n"
+    )
+}
+
+const BINDING: &str = "apiVersion: admissionregistration.k8s.io/v1\nkind: ValidatingAdmissionPolicyBinding\n\
+    metadata: {name: labels}\nspec: {policyName: labels, validationActions: [Deny]}\n";
+
+#[test]
+fn a_new_policy_is_an_alarm_only_if_it_blocks_every_client_or_dns() {
+    for (policy, is_alarm) in [
+        (network_policy("ingress: [{ports: [{port: 80}]}]"), false),
+        (network_policy("policyTypes: [Egress], egress: [{ports: [{port: 53}]}]"), false),
+        (network_policy("policyTypes: [Ingress]"), true),
+        (network_policy("policyTypes: [Egress], egress: [{ports: [{port: 443}]}]"), true),
+        (cilium_policy("ingress: [{fromEntities: [cluster]}]"), false),
+        (cilium_policy("ingress: [{}]"), true),
+        (cilium_policy("egress: [{toEntities: [world]}]"), true),
+        (BINDING.to_owned(), false),
+    ] {
+        let team = without_project(&[("app/web.yaml", WEB), ("policy.txt", &policy)]);
+        let text = review(&team, "cp policy.txt app/policy.yaml");
+        assert_eq!(text.starts_with("OUTAGE (possible)"), is_alarm, "{text}");
+        assert!(text.contains("   OUTAGE"), "{text}");
+        assert_ne!(team.run(&with_programs("cs diff --fail-on outage")).0, 0);
+    }
+}
+
+#[test]
+fn a_precaution_does_not_hide_a_new_power() {
+    let policy = network_policy("ingress: [{ports: [{port: 80}]}]");
+    let admin = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRoleBinding\nmetadata: {name: all}\n\
+        roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}\n\
+        subjects: [{kind: Group, name: guests}]\n";
+    let both = format!("{policy}---\n{admin}");
+    let team = without_project(&[("app/web.yaml", WEB), ("both.txt", &both)]);
+    let text = review(&team, "cp both.txt app/both.yaml");
+    assert!(text.starts_with("ESCALATION"), "{text}");
+}
+
+#[test]
+fn a_lost_key_is_an_alarm_only_if_a_pod_names_it() {
+    let sealed = "apiVersion: bitnami.com/v1alpha1\nkind: SealedSecret\nmetadata: {name: db, namespace: shop}\n\
+        spec:\n  encryptedData:\n    user: AgAA\n    role: AgAB\n";
+    let external = "apiVersion: external-secrets.io/v1\nkind: ExternalSecret\nmetadata: {name: db, namespace: shop}\n\
+        spec:\n  data:\n  - {secretKey: user, remoteRef: {key: a}}\n  - {secretKey: role, remoteRef: {key: b}}\n";
+    for writer in [sealed, external] {
+        for (reads, is_alarm) in [
+            ("envFrom: [{secretRef: {name: db}}]", false),
+            ("env: [{name: R, valueFrom: {secretKeyRef: {name: db, key: role}}}]", true),
+        ] {
+            let pod = format!(
+                "apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: web, namespace: shop}}\n\
+                 spec: {{selector: {{matchLabels: {{app: web}}}}, template: {{metadata: {{labels: {{app: web}}}}, \
+                 spec: {{containers: [{{name: web, image: 'web:1', {reads}}}]}}}}}}\n"
+            );
+            let team = without_project(&[("app/web.yaml", &pod), ("app/db.yaml", writer)]);
+            let text = review(&team, "sed -i /role/d app/db.yaml");
+            assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_claim_that_goes_with_its_users_keeps_no_pod_from_starting() {
+    let storage = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: data, namespace: shop}\n\
+        spec: {volumeName: data, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n";
+    let volume = "apiVersion: v1\nkind: PersistentVolume\nmetadata: {name: data}\n\
+        spec: {persistentVolumeReclaimPolicy: Retain, capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], \
+        nfs: {server: nfs, path: /data}}\n";
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web, namespace: shop}\n\
+        spec: {containers: [{name: web, image: 'web:1'}], volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]}\n";
+    for (edit, has_user) in [("rm app/claim.yaml", true), ("rm app/claim.yaml app/pod.yaml", false)]
+    {
+        let files =
+            [("app/claim.yaml", storage), ("app/volume.yaml", volume), ("app/pod.yaml", pod)];
+        let text = review(&without_project(&files), edit);
+        assert_eq!(text.contains("cannot start again"), has_user, "{text}");
+        assert_eq!(text.contains("its volume is kept"), !has_user, "{text}");
+    }
+}

@@ -1,0 +1,36 @@
+//! What a review leaves out because another line says it, or because nobody can read it.
+
+use super::diff::without_project;
+use super::nothing_invented::{CHART, SIZE, WEB, application, review};
+
+#[test]
+fn the_values_of_an_application_set_are_shown_for_its_application() {
+    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: web, namespace: argocd}\n\
+        spec:\n  generators: [{list: {elements: [{name: web}]}}]\n  template:\n    metadata: {name: '{{name}}'}\n    \
+        spec:\n      destination: {namespace: shop}\n      source:\n        repoURL: 'https://git.example/shop'\n        \
+        path: chart\n        helm:\n          values: |\n            # a remark\n            size: small\n";
+    let team = without_project(&[
+        ("root/set.yaml", set),
+        ("chart/Chart.yaml", CHART),
+        ("chart/templates/size.yaml", SIZE),
+    ]);
+    let text = review(&team, "sed -i 's/a remark/another note/; s/small/large/' root/set.yaml");
+    assert_eq!(text.matches("another note").count(), 1, "{text}");
+    assert!(text.contains("Its template has the same edit as Application argocd/web."), "{text}");
+}
+
+#[test]
+fn sealed_values_that_nothing_renders_are_shown_by_their_digests() {
+    let sealed = format!(
+        "apiVersion: bitnami.com/v1alpha1\nkind: SealedSecret\nmetadata: {{name: db}}\n\
+         spec:\n  encryptedData:\n    host: AgA{}\n",
+        "x".repeat(700)
+    );
+    let root = application("path: app");
+    let files =
+        [("root/app.yaml", root.as_str()), ("app/web.yaml", WEB), ("spare/db.yaml", &sealed)];
+    let text = review(&without_project(&files), "sed -i s/x$/y/ spare/db.yaml");
+    let values =
+        Vec::from_iter(text.lines().filter_map(|line| line.split("host: (encrypted ").nth(1)));
+    assert!(values.len() == 2 && values[0] != values[1] && !text.contains("xxx"), "{text}");
+}
