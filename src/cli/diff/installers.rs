@@ -11,6 +11,7 @@ use countersign_manifest::{Limits, read};
 use countersign_project::config::DirectoryTarget;
 use countersign_project::environment_names::environment_of_folder;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
+use serde_json::Value;
 
 /// What the review assumes about a target, where the repository gives a reason for doubt.
 pub(super) fn assumptions(
@@ -23,10 +24,38 @@ pub(super) fn assumptions(
         about_release(target, files),
         about_namespace(target, effect, files),
         about_tag(target, files),
+        about_similar_roots(target, files),
     ]
     .into_iter()
     .flatten()
     .collect()
+}
+
+/// Two roots whose directories have an Application in a file of the same name may be for two clusters.
+fn about_similar_roots(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
+    if target.render != Some(Renderer::Argocd) {
+        return None;
+    }
+    let manifests_in = |directory: String| {
+        files.paths().filter(move |path| split(path).0 == directory && is_manifest_name(path))
+    };
+    let is_application = |object: &Value| text(object, "/kind").starts_with("Application");
+    let mut first_roots = BTreeMap::new();
+    for root in manifests_in(resolve("", target.path.as_str())?) {
+        let object = files.document(root);
+        let path = Some(text(&object, "/spec/source/path")).filter(|path| !path.is_empty());
+        let Some(directory) = path.and_then(|path| resolve("", path)) else { continue };
+        for file in manifests_in(directory) {
+            let (other_root, other_file) =
+                *first_roots.entry(split(file).1).or_insert((root, file));
+            if other_file != file && is_application(&files.document(file)) {
+                return Some(format!(
+                    "{other_root} and {root} deploy to one cluster; if not, give each a target in a project"
+                ));
+            }
+        }
+    }
+    None
 }
 
 /// Whoever installs a chart may set the values that make its objects valid.

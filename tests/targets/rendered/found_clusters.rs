@@ -24,24 +24,26 @@ fn files_that_declare_the_same_application_are_separate_clusters() {
 }
 
 #[test]
-fn roots_whose_directories_declare_the_same_applications_are_separate_clusters() {
+fn roots_that_may_be_for_separate_clusters_are_said_to_be_taken_for_one() {
     let named = |name: &str, path: &str| {
         application(&format!("path: {path}")).replace("name: app,", &format!("name: {name},"))
     };
-    let team = without_project(&[
-        ("addons-eks.yaml", &named("addons-eks", "addons/eks")),
-        ("addons-k3s.yaml", &named("addons-k3s", "addons/k3s")),
-        ("addons/eks/a.yaml", &named("a", "large")),
-        ("addons/eks/b.yaml", &named("b", "shared")),
-        ("addons/k3s/a.yaml", &named("a", "small")),
-        ("addons/k3s/b.yaml", &named("b", "shared")),
-        ("large/a.yaml", &config_map("a")),
-        ("small/a.yaml", &config_map("a")),
-        ("shared/b.yaml", &config_map("b")),
-    ]);
-    let text = review(&team, "sed -i s/one/two/ small/a.yaml");
-    assert!(text.contains("in addons-k3s.") && text.contains("one -> two"), "{text}");
-    assert!(!text.contains("eks") && !text.contains("Conflict"), "{text}");
+    for (second, is_doubtful) in [("a", true), ("b", false)] {
+        let team = without_project(&[
+            ("eks.yaml", &named("eks", "addons/eks")),
+            ("k3s.yaml", &named("k3s", "addons/k3s")),
+            ("addons/eks/a.yaml", &named("a", "large")),
+            (&format!("addons/k3s/{second}.yaml"), &named(second, "small")),
+            ("large/a.yaml", &config_map("a")),
+            ("small/b.yaml", &config_map("b")),
+        ]);
+        let text = review(&team, "sed -i s/one/two/ small/b.yaml");
+        assert_eq!(
+            text.contains("eks.yaml and k3s.yaml deploy to one cluster"),
+            is_doubtful,
+            "{text}"
+        );
+    }
 }
 
 #[test]

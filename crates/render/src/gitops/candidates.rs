@@ -115,7 +115,7 @@ impl Engine {
                 candidate.marks.insert(of_root.map_or(mark, |file| (*file).clone()));
             }
         }
-        Ok(separate_files(found, tree, self.setup.reads_more))
+        Ok(separate_files(found, tree))
     }
 }
 
@@ -212,14 +212,12 @@ fn has_commented_out(kustomization: &str, file: &str, tree: &Tree) -> bool {
 fn separate_files(
     folders: BTreeMap<String, Candidate>,
     tree: &Tree,
-    reads_more: bool,
 ) -> BTreeMap<String, Candidate> {
     let mut candidates = BTreeMap::new();
     for (folder, candidate) in folders {
         let controller = candidate.controller;
         if controller == Renderer::Argocd
             && (are_alternatives(&candidate.marks, tree)
-                || (reads_more && deploy_same_applications(&candidate.marks, tree))
                 || lie_beside_their_objects(&candidate.marks, &folder, tree))
         {
             for file in candidate.marks {
@@ -248,31 +246,6 @@ fn are_alternatives(files: &BTreeSet<String>, tree: &Tree) -> bool {
     counts.into_values().any(|count| count >= needed)
 }
 
-/// Whether each file is a root, and all their folders declare some of the same applications, so that no
-/// cluster can have two of these roots. A single such application is more likely a mistake.
-fn deploy_same_applications(files: &BTreeSet<String>, tree: &Tree) -> bool {
-    let deployed_by = |file: &String| {
-        let sources = sources_in(file, tree);
-        let [source] = sources.as_slice() else { return BTreeSet::new() };
-        let folder = locate("", source.text("path")).unwrap_or_default();
-        if folder.is_empty() || picks_files(source) || tree.kustomization(&folder).is_some() {
-            return BTreeSet::new();
-        }
-        let is_read = |path: &&String| {
-            object::is_manifest_name(path)
-                && (source.is_true("directory/recurse") || split(path).0 == folder)
-        };
-        let manifests = tree.entries(&folder).map(|(path, _)| path).filter(is_read);
-        manifests.flat_map(|path| applications_in(path, tree)).collect()
-    };
-    files.len() > 1
-        && files
-            .iter()
-            .map(deployed_by)
-            .reduce(|common, own| &common & &own)
-            .is_some_and(|common| common.len() > 1)
-}
-
 /// Whether an Application in these files picks other manifests of their folder, and deploys them to
 /// its own destination.
 fn lie_beside_their_objects(files: &BTreeSet<String>, folder: &str, tree: &Tree) -> bool {
@@ -289,19 +262,15 @@ fn deploys_own_folder(file: &str, tree: &Tree) -> bool {
 
 /// The sources of the Applications in a file that name the folder of that file.
 fn sources_of_own_folder(file: &str, tree: &Tree) -> Vec<Value> {
-    let mut sources = sources_in(file, tree);
-    sources
-        .retain(|source| locate("", source.text("path")).is_ok_and(|path| path == split(file).0));
-    sources
-}
-
-/// The sources of the Applications in a file that name a folder.
-fn sources_in(file: &str, tree: &Tree) -> Vec<Value> {
     let objects = objects_in(file, tree);
     let applications = objects.iter().filter(|object| Kind::of(object) == Some(Kind::Application));
     let sources = applications
         .flat_map(|object| object.list("spec/sources").iter().chain([object.at("spec/source")]));
-    sources.filter(|source| source.has("path")).cloned().collect()
+    let is_own = |source: &&Value| {
+        source.has("path")
+            && locate("", source.text("path")).is_ok_and(|path| path == split(file).0)
+    };
+    sources.filter(is_own).cloned().collect()
 }
 
 fn applications_in(file: &str, tree: &Tree) -> BTreeSet<[String; 3]> {
