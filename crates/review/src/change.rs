@@ -172,8 +172,7 @@ pub(super) fn items(page: &Page<'_>, losses: &LostComments, detail: Detail) -> V
             id: change.id.clone(),
             class: change.class,
             class_word: labels::class_of(change.class, assessment),
-            is_precaution: change.class == Class::Outage
-                && assessment.is_some_and(|assessment| is_precaution(assessment, &change.after)),
+            is_precaution: assessment.is_some_and(|assessment| is_precaution(change, assessment)),
             certainty: change.certainty,
             flags: change.flags.iter().copied().collect(),
             action: Verb::of(&change.actions),

@@ -28,13 +28,33 @@ fn a_new_policy_is_an_alarm_only_if_it_blocks_every_client_or_dns() {
         (cilium_policy("ingress: [{fromEntities: [cluster]}]"), false),
         (cilium_policy("ingress: [{}]"), true),
         (cilium_policy("egress: [{toEntities: [world]}]"), true),
+        (network_policy("ingress: [{ports: [{port: 8080}]}]"), true),
+        (network_policy("policyTypes: [Egress], egress: [{to: [{namespaceSelector: {}}]}]"), false),
+        (cilium_policy("ingress: [{fromEndpoints: []}]"), true),
         (BINDING.to_owned(), false),
     ] {
-        let team = without_project(&[("app/web.yaml", WEB), ("policy.txt", &policy)]);
+        let web = WEB.replace("name: main,", "name: main, ports: [{containerPort: 80}],");
+        let team = without_project(&[("app/web.yaml", &web), ("policy.txt", &policy)]);
         let text = review(&team, "cp policy.txt app/policy.yaml");
         assert_eq!(text.starts_with("OUTAGE (possible)"), is_alarm, "{text}");
+        assert_eq!(text.contains("Check 1 restriction."), !is_alarm, "{text}");
         assert!(text.contains("   OUTAGE"), "{text}");
         assert_ne!(team.run(&with_programs("cs diff --fail-on outage")).0, 0);
+    }
+}
+
+#[test]
+fn a_policy_may_select_more_pods_but_not_lose_its_workload() {
+    let policy = network_policy("ingress: [{ports: [{port: 80}]}]").replace(
+        "podSelector: {}",
+        "podSelector: {matchExpressions: [{key: app, operator: In, values: [web]}]}",
+    );
+    for (values, is_alarm) in [("web, job", false), ("wbe", true)] {
+        let team = without_project(&[("app/web.yaml", WEB), ("app/policy.yaml", &policy)]);
+        let text =
+            review(&team, &format!("sed -i 's/values: .web./values: [{values}]/' app/policy.yaml"));
+        assert_eq!(text.starts_with("EXPOSURE"), is_alarm, "{text}");
+        assert_eq!(text.contains("Check 1 restriction."), !is_alarm, "{text}");
     }
 }
 
@@ -56,9 +76,11 @@ fn a_lost_key_is_an_alarm_only_if_a_pod_names_it() {
         spec:\n  encryptedData:\n    user: AgAA\n    role: AgAB\n";
     let external = "apiVersion: external-secrets.io/v1\nkind: ExternalSecret\nmetadata: {name: db, namespace: shop}\n\
         spec:\n  data:\n  - {secretKey: user, remoteRef: {key: a}}\n  - {secretKey: role, remoteRef: {key: b}}\n";
-    for writer in [sealed, external] {
+    let templated = format!("{sealed}  template: {{data: {{url: x}}}}\n");
+    for writer in [sealed, external, &templated] {
         for (reads, is_alarm) in [
             ("envFrom: [{secretRef: {name: db}}]", false),
+            ("envFrom: [{secretRef: {name: db}}], args: ['$(role)']", true),
             ("env: [{name: R, valueFrom: {secretKeyRef: {name: db, key: role}}}]", true),
         ] {
             let pod = format!(
@@ -68,7 +90,7 @@ fn a_lost_key_is_an_alarm_only_if_a_pod_names_it() {
             );
             let team = without_project(&[("app/web.yaml", &pod), ("app/db.yaml", writer)]);
             let text = review(&team, "sed -i /role/d app/db.yaml");
-            assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
+            assert_eq!(text.starts_with("OUTAGE"), is_alarm || writer == templated, "{text}");
         }
     }
 }
@@ -82,8 +104,14 @@ fn a_claim_that_goes_with_its_users_keeps_no_pod_from_starting() {
         nfs: {server: nfs, path: /data}}\n";
     let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web, namespace: shop}\n\
         spec: {containers: [{name: web, image: 'web:1'}], volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]}\n";
-    for (edit, has_user) in [("rm app/claim.yaml", true), ("rm app/claim.yaml app/pod.yaml", false)]
-    {
+    for (edit, has_user) in [
+        ("rm app/claim.yaml", true),
+        (
+            "sed -i 's/{name: data, n/{name: new, n/; s/claimName: data/claimName: new/' app/claim.yaml app/pod.yaml",
+            true,
+        ),
+        ("rm app/claim.yaml app/pod.yaml", false),
+    ] {
         let files =
             [("app/claim.yaml", storage), ("app/volume.yaml", volume), ("app/pod.yaml", pod)];
         let text = review(&without_project(&files), edit);

@@ -247,6 +247,14 @@ pub(crate) fn isolates(policy: &Value, direction: &str) -> bool {
     }
 }
 
+/// Whether an egress rule, also one of Cilium, has the port of DNS, or all ports of all namespaces.
+pub(crate) fn allows_dns(rule: &Value) -> bool {
+    let mut ports = walk(rule).filter_map(|part| part.get("port"));
+    let everywhere = serde_json::json!({"namespaceSelector": {}});
+    ports.any(|port| port == 53 || port == "53")
+        || (list(rule, "/ports").is_empty() && list(rule, "/to").contains(&everywhere))
+}
+
 /// Whether an object holds or mounts persistent data.
 pub(crate) fn is_stateful(id: &ResourceId, object: &Value) -> bool {
     match (id.group.as_str(), id.kind.as_str()) {

@@ -4,60 +4,67 @@
 //! keeps its class, so approvers still acknowledge it. If it is known to hit something, another rule says
 //! what, and that is an alarm.
 
-use countersign_manifest::document::effect::{Certainty, Class};
-use countersign_manifest::document::json::walk;
+use countersign_manifest::document::effect::{Certainty, Change, Class};
 use serde_json::Value;
 
 use super::assessment::{Assessment, ROLE_NARROWED_RULE};
-use super::object_fields::{isolates, list, members, text};
+use super::facts::lost_keys;
+use super::object_fields::{allows_dns, isolates, list, members};
 
 /// The rules that only say that something allows less than it did.
-const RESTRICTING_RULES: [&str; 12] = [
+const RESTRICTING_RULES: [&str; 14] = [
     "admission.bound",
     "admission.stricter",
+    "cert-manager.solver-narrowed",
     "cilium.default-deny-egress",
     "cilium.default-deny-ingress",
     "cilium.direction-added",
-    "external-secrets.entry-removed",
     "external-secrets.key-removed",
     "external-secrets.template-key-removed",
     "other-operators.sealed-key-removed",
     "platform.policy-enforced",
     "policy.first",
+    "policy.pods",
+    "resourcequota.create",
     ROLE_NARROWED_RULE,
 ];
 
 /// Whether a change is an outage only because it restricts something, and nobody is known to suffer.
-/// `object` is the result of the change.
-pub fn is_precaution(assessment: &Assessment, object: &Value) -> bool {
+pub fn is_precaution(change: &Change, assessment: &Assessment) -> bool {
     let mut outages =
         assessment.reasons.iter().filter(|reason| reason.class == Class::Outage).peekable();
-    assessment.class == Class::Outage
+    change.class == Class::Outage
         && outages.peek().is_some()
         && outages.all(|reason| {
             reason.certainty == Certainty::Possible
                 && RESTRICTING_RULES.contains(&reason.rule.as_str())
         })
-        && !blocks_every_client_or_dns(object)
+        && !may_affect_every_user(change)
 }
 
-/// Such a network policy affects its pods, whoever their clients are.
-fn blocks_every_client_or_dns(policy: &Value) -> bool {
-    let kind = text(policy, "/kind");
-    if !kind.ends_with("NetworkPolicy") {
-        return false;
+fn may_affect_every_user(change: &Change) -> bool {
+    match change.id.kind.as_str() {
+        "NetworkPolicy" | "CiliumNetworkPolicy" | "CiliumClusterwideNetworkPolicy" => {
+            blocks_every_client_or_dns(&change.after, change.id.group == "cilium.io")
+        }
+        "Role" | "ClusterRole" => list(&change.after, "/rules").is_empty(),
+        // Nobody has looked for the readers of keys that are not known.
+        "SealedSecret" | "ExternalSecret" => lost_keys(&change.before, &change.after).is_empty(),
+        _ => false,
     }
+}
+
+fn blocks_every_client_or_dns(policy: &Value, is_of_cilium: bool) -> bool {
     let bodies = || policy.get("spec").into_iter().chain(list(policy, "/specs"));
-    let restricts = |direction: &str, field: &str| match kind {
-        "NetworkPolicy" => isolates(policy, direction),
-        _ => bodies().any(|body| body.get(field).is_some()),
+    let restricts = |direction: &str, field: &str| match is_of_cilium {
+        true => bodies().any(|body| body.get(field).is_some()),
+        false => isolates(policy, direction),
     };
-    // For Cilium, a rule without fields allows nothing.
-    let mut incoming = bodies().flat_map(|body| list(body, "/ingress"));
-    let lists_clients = incoming.any(|rule| members(rule, "").next().is_some());
-    let outgoing = bodies().flat_map(|body| list(body, "/egress")).flat_map(walk);
-    let lists_dns =
-        outgoing.filter_map(|part| part.get("port")).any(|port| port == 53 || port == "53");
+    // For Cilium, a rule without peers and ports allows nothing.
+    let incoming = bodies().flat_map(|body| list(body, "/ingress"));
+    let mut fields = incoming.flat_map(|rule| members(rule, ""));
+    let lists_clients = fields.any(|(_, items)| !list(items, "").is_empty());
+    let mut outgoing = bodies().flat_map(|body| list(body, "/egress"));
     (restricts("Ingress", "ingress") && !lists_clients)
-        || (restricts("Egress", "egress") && !lists_dns)
+        || (restricts("Egress", "egress") && !outgoing.any(allows_dns))
 }

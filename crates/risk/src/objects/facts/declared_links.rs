@@ -9,7 +9,7 @@ use countersign_manifest::document::effect::Edge;
 use countersign_manifest::object::is_builtin;
 use serde_json::Value;
 
-use super::evidence::unread_keys::{lost_keys, names_key};
+use super::evidence::unread_keys::{lost_keys, needs_keys};
 use super::graph::{Graph, Node, Side};
 use super::{Coverage, edge_types, guessed_links, host_names, references, required_lists};
 use crate::objects::object_fields::{id, is_operator_kind, text};
@@ -242,15 +242,15 @@ impl<'a> Graph<'a> {
         Some(edge(user, node.id, edge_types::USES_LOST))
     }
 
-    /// An object that still names a key which the Secret of `writer` loses.
+    /// An object that still needs a key which the Secret of `writer` loses.
     fn reader_of_lost_key(&self, writer: &Node<'_>) -> Option<&ResourceId> {
-        let keys = Some(lost_keys(writer)).filter(|keys| !keys.is_empty())?;
+        let keys =
+            Some(lost_keys(writer.before?, writer.after?)).filter(|keys| !keys.is_empty())?;
         let secret = self.provided(writer, Side::After).pop()?;
         let needs_key = |user: &&User| {
-            let object = self.node(&user.id).and_then(|node| node.after);
             user.side == Side::After
                 && !user.optional
-                && object.is_some_and(|object| names_key(object, &keys, &secret.name))
+                && self.node(&user.id).is_some_and(|reader| needs_keys(reader, &keys, &secret.name))
         };
         self.users(writer, &secret).into_iter().filter(needs_key).map(|user| &user.id).min()
     }

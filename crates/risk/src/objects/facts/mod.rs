@@ -43,6 +43,7 @@ use super::class;
 use crate::objects::observed::RelatedObjects;
 use selections::RequiredSelections;
 
+pub(crate) use self::evidence::unread_keys::lost_keys;
 pub(crate) use collect::{DATA_FIELDS, removed_keys};
 pub(crate) use evidence::Evidence;
 pub use fetch_loop::{fetch_related, fetch_related_in_folder};

@@ -114,6 +114,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "cilium.default-deny-ingress",
             "istio.first-policy",
             "policy.first",
+            "policy.ports-closed",
         ],
         Evidence::SelectsNothing => &["cilium.policy-deleted", "policy.narrowed"],
         Evidence::WithinQuota => &["quota.hard", "resourcequota.create"],
@@ -195,7 +196,9 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
         Evidence::PublicIssuer => {
             &["cert-manager.issuer-changed", "cert-manager.issuer-kind-changed"]
         }
-        Evidence::GeneratedDenial | Evidence::GeneratedDenialIfNewer => &["policy.first"],
+        Evidence::GeneratedDenial | Evidence::GeneratedDenialIfNewer => {
+            &["policy.first", "policy.ports-closed"]
+        }
         Evidence::TargetGone => &["keda.left-at-zero", "keda.scaler-deleted"],
         Evidence::AbsentAccounts => &[SUBJECT_REMOVED_RULE],
         Evidence::DefaultMoves => {

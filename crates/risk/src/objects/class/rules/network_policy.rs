@@ -10,7 +10,7 @@ use crate::objects::class::net_effect::network_policies::{
 };
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::{Side, edge_types};
-use crate::objects::object_fields::{isolates, list};
+use crate::objects::object_fields::{allows_dns, isolates, list};
 use crate::objects::selectors::Requirements;
 use crate::rules::quote;
 use crate::rules::references::type_name;
@@ -115,18 +115,20 @@ fn check_isolation(context: &RuleContext<'_>, direction: Direction, out: &mut Fi
     if has_pods {
         let says = match direction {
             Direction::Ingress => "running pods get only the traffic that it lists",
-            Direction::Egress if lists_dns(context.after()) => {
+            Direction::Egress if list(context.after(), "/spec/egress").iter().any(allows_dns) => {
                 "running pods reach only what it lists"
             }
             Direction::Egress => "running pods reach only what it lists, and that includes DNS",
         };
         out.add(OUTAGE, POSSIBLE, "policy.first", says);
+        if direction == Direction::Ingress
+            && context.verb == ChangeKind::Create
+            && let Some(edge) = context.outgoing(edge_types::PERMITS).next()
+        {
+            let says = format!("it lists none of the ports of {}", quote::object(&edge.to));
+            out.add(OUTAGE, POSSIBLE, "policy.ports-closed", says);
+        }
     }
-}
-
-fn lists_dns(policy: &Value) -> bool {
-    let mut ports = list(policy, "/spec/egress").iter().flat_map(|rule| list(rule, "/ports"));
-    ports.any(|port| port.get("port").is_some_and(|number| number == 53))
 }
 
 /// Policies add up, so a new one that allows everything lifts all others for its pods.

@@ -64,7 +64,13 @@ fn check_claim_deletion(context: &RuleContext<'_>, out: &mut Findings) {
         return;
     };
     let mut mounts = context.incoming(edge_types::CLAIM).peekable();
-    let loses_all_users = mounts.peek().is_some() && mounts.all(|edge| !edge.after);
+    // The volume stays bound to the old claim, so pods that move to a new one do not get it.
+    let has_successor = context
+        .plan()
+        .creations(context.kind())
+        .any(|new| new.id.namespace == context.case.id.namespace);
+    let loses_all_users =
+        mounts.peek().is_some() && mounts.all(|edge| !edge.after) && !has_successor;
     match (fact.bound, fact.reclaim.as_str(), fact.mounted) {
         (Known::No, _, _) => out.add(MUTATING, CERTAIN, rule, "holds no volume yet"),
         (Known::Unread, _, _) | (Known::Yes, "", _) => {

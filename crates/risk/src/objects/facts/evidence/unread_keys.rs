@@ -17,12 +17,11 @@ use crate::objects::object_fields::{expands, has_text, list, members, text};
 pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let (old, new) = written_keys(change.before).zip(written_keys(change.after))?;
     let kept = BTreeSet::from_iter(new.keys().copied());
-    let writer = graph.node(&change.id)?;
-    let lost = lost_keys(writer);
+    let lost = lost_keys(change.before, change.after);
     if lost.is_empty() {
         return None;
     }
-    let secret = written_secrets(graph, writer, Side::Before).pop()?;
+    let secret = written_secrets(graph, graph.node(&change.id)?, Side::Before).pop()?;
     graph.request(|lists| required_lists::mentions(lists, &secret.name));
     let names_any = |object: &Value, keys: &BTreeSet<&str>| names_key(object, keys, &secret.name);
     let readers: Vec<(&Node<'_>, &Value)> = graph
@@ -63,10 +62,27 @@ pub(super) fn evidence(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edg
 }
 
 /// The keys that an edited SealedSecret or ExternalSecret is known to stop writing.
-pub(in crate::objects::facts) fn lost_keys<'o>(writer: &Node<'o>) -> BTreeSet<&'o str> {
-    let [old, new] = Side::BOTH.map(|side| writer.on(side).and_then(written_keys));
-    let Some((old, new)) = old.zip(new) else { return BTreeSet::new() };
+pub(crate) fn lost_keys<'o>(before: &'o Value, after: &Value) -> BTreeSet<&'o str> {
+    let Some((old, new)) = written_keys(before).zip(written_keys(after)) else {
+        return BTreeSet::new();
+    };
     old.into_keys().filter(|key| !new.contains_key(key)).collect()
+}
+
+/// Whether a reader of a Secret names one of the `keys`, or goes on taking all of them, as an Ingress or a
+/// mount does. Only its program knows which variables of `envFrom` it needs.
+pub(in crate::objects::facts) fn needs_keys(
+    reader: &Node<'_>,
+    keys: &BTreeSet<&str>,
+    secret: &str,
+) -> bool {
+    let Some(object) = reader.after else { return false };
+    let takes_all = |object: &Value| {
+        walk(object).any(|part| is_whole(part, secret)) && !takes_only_variables(object, secret)
+    };
+    names_key(object, keys, secret)
+        || keys.iter().any(|key| expands(object, key))
+        || (reader.before.is_some_and(takes_all) && takes_all(object))
 }
 
 /// Whether an object has a Secret in `envFrom`, and mounts no files of it.
@@ -77,11 +93,7 @@ fn takes_only_variables(object: &Value, secret: &str) -> bool {
 }
 
 /// Whether an object has one of the `keys` anywhere but in a reference to another Secret.
-pub(in crate::objects::facts) fn names_key(
-    object: &Value,
-    keys: &BTreeSet<&str>,
-    secret: &str,
-) -> bool {
+fn names_key(object: &Value, keys: &BTreeSet<&str>, secret: &str) -> bool {
     let mentions = walk(object).filter_map(Value::as_str).filter(|text| keys.contains(text));
     let of_others = walk(object).filter_map(|part| part.get("secretKeyRef")).filter(|reference| {
         keys.contains(text(reference, "/key")) && ![secret, ""].contains(&text(reference, "/name"))
