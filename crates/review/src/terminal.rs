@@ -25,11 +25,13 @@ pub fn file_diffs(files: &[FileChange], style: Style) -> String {
     out.finish().trim_end().to_owned() + "\n"
 }
 
-/// The output of `status`: state, verdict, approvals and next step. A command in that step gets `options`.
+/// The output of `status`: state, verdict, approvals and next step. An `apply` in that step gets `options`.
 pub fn status(page: &Page<'_>, options: &str, style: Style) -> String {
     let mut brief = page.summary();
     for span in brief.next.iter_mut().flatten() {
-        if let Span::Command(command) = span {
+        if let Span::Command(command) = span
+            && command.starts_with("countersign apply ")
+        {
             command.push_str(options);
         }
     }

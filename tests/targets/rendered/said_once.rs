@@ -34,3 +34,30 @@ fn sealed_values_that_nothing_renders_are_shown_by_their_digests() {
         Vec::from_iter(text.lines().filter_map(|line| line.split("host: (encrypted ").nth(1)));
     assert!(values.len() == 2 && values[0] != values[1] && !text.contains("xxx"), "{text}");
 }
+
+#[test]
+fn a_workload_of_another_kind_is_one_row() {
+    let team = without_project(&[("app/web.yaml", WEB)]);
+    let text = review(
+        &team,
+        "sed -i 's/Deployment/StatefulSet/; s/  strategy:.*/  serviceName: web/' app/web.yaml",
+    );
+    assert!(text.starts_with("OUTAGE: replaces Deployment shop/web."), "{text}");
+    assert!(
+        text.contains("Deployment -> StatefulSet") && !text.contains("+ StatefulSet"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_block_that_a_patch_overwrites_is_shown_beside_an_edit_with_an_effect() {
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\nspec:\n  containers:\n  - name: web\n    image: web:1\n";
+    let overlay = "resources: [pod.yaml]\npatches:\n- patch: '{apiVersion: v1, kind: Pod, metadata: {name: web}, \
+        spec: {nodeSelector: {zone: north}}}'\n";
+    let team = without_project(&[("app/pod.yaml", pod), ("app/kustomization.yaml", overlay)]);
+    let text = review(
+        &team,
+        "sed -i 's/web:1/web:2/; s/^spec:/&\\n  nodeSelector:\\n    zone: south/' app/pod.yaml",
+    );
+    assert!(text.contains("+    zone: south"), "{text}");
+}

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use countersign_plan::diff::Side;
 
 use super::comments::without_comment;
-use crate::text_diff::{DiffLine, NO_LINE_END};
+use crate::text_diff::{DiffLine, NO_LINE_END, texts_on};
 
 /// A value that comes or goes, with the name of its field. An item of a list has no name.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -92,6 +92,13 @@ pub(super) fn edited_blocks(hunk: &[DiffLine]) -> Vec<&str> {
         }
     }
     blocks
+}
+
+/// The keys of the blocks that a hunk adds or removes as a whole.
+pub(super) fn blocks_on_one_side(hunk: &[DiffLine]) -> Vec<&str> {
+    let [old, new] = [Side::Before, Side::After]
+        .map(|side| HashSet::<&str>::from_iter(texts_on(side, hunk).filter_map(opened_block)));
+    old.symmetric_difference(&new).copied().collect()
 }
 
 /// The key of a line of YAML whose value is on the following lines.

@@ -332,7 +332,8 @@ pub(super) fn unexplained<'e>(
             let is_explained = match reading {
                 Reading::Cause | Reading::PossibleCause if values.have_schema(hunk) => true,
                 Reading::Cause | Reading::PossibleCause
-                    if has_other_edits && values.lack_block_of(hunk) =>
+                    if (has_other_edits && values.lack_block_of(hunk))
+                        || (edit.content.is_none() && values.lack_whole_block_of(hunk)) =>
                 {
                     false
                 }

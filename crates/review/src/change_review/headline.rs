@@ -158,6 +158,9 @@ fn compose(
     if gap.is_empty() && is_only_as_written(plans, &entries) {
         gap.push(Span::text(" No build shows that."));
     }
+    if alarm.is_none() {
+        gap.splice(..0, restrictions(&entries));
+    }
     let room = MAX_COLUMNS.saturating_sub(alarm.as_ref().map_or(0, String::len) + width(&gap));
     let untold = Untold::count(&entries, &opening.told);
     let others = untold.sentence().map(|count| vec![Span::text(count)]);
@@ -230,6 +233,13 @@ fn compose(
     }
     line.extend(gap);
     Headline { alarm, line, errors }
+}
+
+/// ` Check 2 restrictions.` They raise no alarm, but approvers acknowledge them as an outage.
+fn restrictions(entries: &[&Entry<'_>]) -> Option<Span> {
+    let count = entries.iter().filter(|entry| entry.first.description.risk.is_precaution).count();
+    (count > 0)
+        .then(|| Span::text(format!(" Check {}.", labels::count(count as u64, "restriction"))))
 }
 
 /// A controller tries all objects of an application in a dry run before it applies the first.
@@ -416,7 +426,8 @@ impl Untold {
             .filter(|(position, entry)| !told.contains(position) && !is_cause(entry.first))
             .map(|(_, entry)| *entry)
             .collect();
-        Self { all: untold.len(), dangerous: count_dangerous(&untold) }
+        let dangerous = untold.iter().filter(|entry| entry.first.description.risk.is_alarm());
+        Self { all: untold.len(), dangerous: dangerous.count() }
     }
 
     /// ` 6 more changes, 2 dangerous.`

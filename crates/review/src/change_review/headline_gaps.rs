@@ -53,7 +53,8 @@ pub(super) fn gap_sentence(
 ) -> Line {
     let unread = plans_where(plans, |plan| plan.first_unread.is_some());
     let cause = if are_conflicts(plans, context) { CONFLICT } else { "A part was not rendered" };
-    if !places.besides(&unread, told).is_empty() {
+    let has_room = !places.is_brief || places.reach_production(&unread);
+    if has_room && !places.besides(&unread, told).is_empty() {
         let start = vec![Span::text(format!(" {cause}"))];
         return [start, places.in_sentence(&unread), vec![Span::text(".")]].concat();
     }

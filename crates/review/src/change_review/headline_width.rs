@@ -61,12 +61,9 @@ pub(super) fn short_alarm(
     room: usize,
 ) -> Line {
     let reached = &(changed | unread);
-    let others = places.besides(reached, &opening.plans);
-    let is_certain = others == places.besides(changed, &opening.plans);
-    let lead = if is_certain { " Also changes " } else { " May also change " };
     let action = without_groups(opening.brief_action.as_ref().unwrap_or(&opening.action).clone());
-    let sentence = |action: &[Span], name: fn(&ResourceId) -> Span, has_places: bool| {
-        let mut line = if has_places { places.in_sentence(&opening.plans) } else { Line::new() };
+    let sentence = |action: &[Span], name: fn(&ResourceId) -> Span, places: Option<&Places>| {
+        let mut line = places.map(|places| places.in_sentence(&opening.plans)).unwrap_or_default();
         line.push(Span::text(": "));
         line.extend(
             action
@@ -74,23 +71,31 @@ pub(super) fn short_alarm(
                 .map(|span| if let Span::Object(id) = span { name(id) } else { span.clone() }),
         );
         line.push(Span::text("."));
-        if has_places && !others.is_empty() {
-            line.extend([vec![Span::text(lead)], others.clone(), vec![Span::text(".")]].concat());
+        if let Some(places) = places {
+            let others = places.besides(reached, &opening.plans);
+            let is_certain = others == places.besides(changed, &opening.plans);
+            let lead = if is_certain { " Also changes " } else { " May also change " };
+            if !others.is_empty() {
+                line.extend([vec![Span::text(lead)], others, vec![Span::text(".")]].concat());
+            }
         }
         line
     };
     let whole = |id: &ResourceId| Span::Object(id.clone());
     let short = |id: &ResourceId| Span::Object(without_namespace(id));
-    let needs_places = places.reach_production(reached);
+    let brief = places.briefly();
+    let needs_places = places.reach_production(reached).then_some(&brief);
     let start = without_other_objects(&action);
     let mut with_short_names = sentence(start, short, needs_places);
     shorten_names(&mut with_short_names, room);
     let candidates = [
-        sentence(&action, whole, true),
-        sentence(&action, short, true),
+        sentence(&action, whole, Some(places)),
+        sentence(&action, short, Some(places)),
+        sentence(&action, whole, Some(&brief)),
+        sentence(&action, short, Some(&brief)),
         sentence(&action, whole, needs_places),
         sentence(&action, short, needs_places),
-        sentence(start, whole, true),
+        sentence(start, whole, Some(places)),
         with_short_names,
     ];
     let fitting = candidates.into_iter().find(|line| width(line) <= room);

@@ -19,8 +19,8 @@ pub(crate) type PlanSet = BTreeSet<usize>;
 
 /// A sentence names up to this many places, and counts more.
 const MAX_IN_SENTENCE: usize = 2;
-/// A brief sentence counts the places with longer names.
-const MAX_BRIEF_NAME_BYTES: usize = 12;
+/// A brief sentence counts its places if their names are longer together.
+const MAX_BRIEF_BYTES: usize = 26;
 
 /// Something that is said once for several plans.
 #[derive(Clone, Debug)]
@@ -49,7 +49,7 @@ pub(crate) struct Places {
     /// Whether even a single place tells the reader something.
     is_one_of_several: bool,
     /// Whether sentences only count the places with long names.
-    is_brief: bool,
+    pub(super) is_brief: bool,
 }
 
 impl Places {
@@ -134,18 +134,20 @@ impl Places {
         let all: BTreeSet<_> = places.into_iter().map(name_of).collect();
         let names = Vec::from_iter(all.difference(&told));
         let noun = if by_environment { "environment" } else { "target" };
-        let fits = |name: &str| !self.is_brief || name.len() <= MAX_BRIEF_NAME_BYTES;
+        let fits = |bytes: usize| !self.is_brief || bytes <= MAX_BRIEF_BYTES;
         let counted = |count: usize, adjective: &str| {
             labels::count(count as u64, &format!("{adjective}{noun}"))
         };
         match names.as_slice() {
-            few if few.len() <= MAX_IN_SENTENCE && few.iter().all(|(_, name)| fits(name)) => {
+            few if few.len() <= MAX_IN_SENTENCE
+                && fits(few.iter().map(|(_, name)| name.len()).sum()) =>
+            {
                 let names: Vec<Line> = few.iter().map(|(_, name)| vec![Span::name(name)]).collect();
                 names.join(&Span::text(" and "))
             }
             [(false, name), others @ ..] => {
                 let production =
-                    if fits(name) { Span::name(name) } else { Span::text("production") };
+                    if fits(name.len()) { Span::name(name) } else { Span::text("production") };
                 let rest = format!(" and {}", counted(others.len(), "other "));
                 [production]
                     .into_iter()

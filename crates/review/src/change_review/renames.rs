@@ -13,6 +13,7 @@ use countersign_manifest::document::json::walk_with_pointers;
 use countersign_manifest::image::Image;
 use countersign_plan::built::secrets::kept_keys;
 use countersign_risk::objects::class::{generated_stem, is_in_newer_group};
+use countersign_risk::objects::object_fields::is_workload;
 use serde_json::Value;
 
 use super::describer::Describer;
@@ -75,9 +76,9 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
             if compares_all { created.as_slice() } else { next.map_or(&[][..], slice::from_ref) };
         for (new_position, new, new_values) in partners {
             let has_moved = is_in_newer_group(&old.change.id, &new.change.id);
-            if old.id.kind != new.id.kind
-                || (old.change.id.group != new.change.id.group && !has_moved)
-            {
+            let is_same_type = old.id.kind == new.id.kind
+                && (old.change.id.group == new.change.id.group || has_moved);
+            if !is_same_type && !changes_kind_of_workload(&old.change.id, &new.change.id) {
                 continue;
             }
             let renaming = Renaming { old: &old.id, new: &new.id };
@@ -107,6 +108,13 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
         }
     }
     slots.into_iter().flatten().collect()
+}
+
+/// As where a Deployment becomes a StatefulSet.
+fn changes_kind_of_workload(old: &ResourceId, new: &ResourceId) -> bool {
+    is_workload(old)
+        && is_workload(new)
+        && (&old.namespace, &old.name) == (&new.namespace, &new.name)
 }
 
 /// How well two objects fit. An earlier field counts more.
@@ -288,7 +296,7 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
         description.verb = Verb::Update;
         description.effects.clear();
         old.id = IdParts { name: format!("{stem}-*"), ..IdParts::clone(&old.id) }.into();
-    } else if is_in_newer_group(&old.change.id, &new.change.id) {
+    } else if is_in_newer_group(&old.change.id, &new.change.id) || old.id.kind != new.id.kind {
         description.mark = Mark::Replace;
         description.verb = Verb::Replace;
     } else {
@@ -298,9 +306,9 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
     }
     description.risk.flags.extend(&new.description.risk.flags);
     description.risk.is_blocked |= new.description.risk.is_blocked;
-    description.risk.is_precaution = [&description.risk, &new.description.risk]
-        .iter()
-        .all(|risk| risk.alarming_class().is_none());
+    let sides = [&description.risk, &new.description.risk];
+    description.risk.is_precaution = sides.iter().any(|risk| risk.is_precaution)
+        && sides.iter().all(|risk| risk.alarming_class().is_none());
     if new.description.risk.class > description.risk.class {
         description.risk.class = new.description.risk.class;
         description.risk.word = new.description.risk.word;

@@ -9,8 +9,8 @@ use countersign_risk::objects::class::generated_stem;
 use serde_json::Value;
 
 use super::assignments::{
-    Assignment, assignments, edited_blocks, line_with_other_end, only_replacement, opened_block,
-    replaced_values, unfold,
+    Assignment, assignments, blocks_on_one_side, edited_blocks, line_with_other_end,
+    only_replacement, opened_block, replaced_values, unfold,
 };
 use super::bulk;
 use super::comments::{comment_in, without_comment};
@@ -234,6 +234,15 @@ impl RowValues {
     /// Whether a hunk edits a block in the `spec` of a manifest that no row has, as where a patch replaces
     /// that block. Another object may get the same value by chance.
     pub(super) fn lack_block_of(&self, hunk: &[DiffLine]) -> bool {
+        self.lack_any_of(&edited_blocks(hunk), hunk)
+    }
+
+    /// The same for a block that comes or goes, beside which the hunk may have an edit that a row shows.
+    pub(super) fn lack_whole_block_of(&self, hunk: &[DiffLine]) -> bool {
+        self.lack_any_of(&blocks_on_one_side(hunk), hunk)
+    }
+
+    fn lack_any_of(&self, blocks: &[&str], hunk: &[DiffLine]) -> bool {
         let is_in_spec = hunk.iter().any(|line| match line {
             DiffLine::Text(_, _, text) => text == "spec:",
             DiffLine::Meta(place) => place.starts_with("@@ spec"),
@@ -241,7 +250,7 @@ impl RowValues {
         let is_known = |block: &str| {
             self.blocks.contains(block) || words(block).all(|word| self.words.contains(word))
         };
-        is_in_spec && !edited_blocks(hunk).into_iter().all(is_known)
+        is_in_spec && !blocks.iter().copied().all(is_known)
     }
 
     /// A build may extend a name, or fill it in.
