@@ -31,7 +31,8 @@ pub(super) fn assumptions(
     .collect()
 }
 
-/// Two roots whose directories have an Application in a file of the same name may be for two clusters.
+/// Two roots whose directories have an Application in a file of the same name may be for two clusters, each
+/// of which calls itself by the same name.
 fn about_similar_roots(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
     if target.render != Some(Renderer::Argocd) {
         return None;
@@ -45,9 +46,11 @@ fn about_similar_roots(target: &DirectoryTarget, files: &RepositoryFiles) -> Opt
         let object = files.document(root);
         let path = Some(text(&object, "/spec/source/path")).filter(|path| !path.is_empty());
         let Some(directory) = path.and_then(|path| resolve("", path)) else { continue };
+        let cluster = ["server", "name"]
+            .map(|field| text(&object, &format!("/spec/destination/{field}")).to_owned());
         for file in manifests_in(directory) {
             let (other_root, other_file) =
-                *first_roots.entry(split(file).1).or_insert((root, file));
+                *first_roots.entry((cluster.clone(), split(file).1)).or_insert((root, file));
             if other_file != file && is_application(&files.document(file)) {
                 return Some(format!(
                     "{other_root} and {root} deploy to one cluster; if not, give each a target in a project"

@@ -22,7 +22,14 @@ const BINDING: &str = "apiVersion: admissionregistration.k8s.io/v1\nkind: Valida
 fn a_new_policy_is_an_alarm_only_if_it_blocks_every_client_or_dns() {
     for (policy, is_alarm) in [
         (network_policy("ingress: [{ports: [{port: 80}]}]"), false),
-        (network_policy("policyTypes: [Egress], egress: [{ports: [{port: 53}]}]"), false),
+        (
+            network_policy("policyTypes: [Egress], egress: [{ports: [{port: 53, protocol: UDP}]}]"),
+            false,
+        ),
+        (network_policy("policyTypes: [Egress], egress: [{ports: [{port: 53}]}]"), true),
+        (network_policy("ingress: [{ports: [{port: 80, protocol: UDP}]}]"), true),
+        (network_policy("ingress: [{ports: [{port: 70, endPort: 90}]}]"), false),
+        (network_policy("ingress: [{ports: [{port: 80}]}], egress: [{}]"), false),
         (network_policy("policyTypes: [Ingress]"), true),
         (network_policy("policyTypes: [Egress], egress: [{ports: [{port: 443}]}]"), true),
         (cilium_policy("ingress: [{fromEntities: [cluster]}]"), false),
@@ -59,6 +66,23 @@ fn a_policy_may_select_more_pods_but_not_lose_its_workload() {
 }
 
 #[test]
+fn closed_ports_are_judged_by_all_policies_of_a_workload() {
+    let web = WEB.replace("name: main,", "name: main, ports: [{containerPort: 80}],");
+    let metrics = network_policy("ingress: [{ports: [{port: 9090}]}]");
+    let http = metrics.replace("9090", "80").replace("name: web", "name: http");
+    let team =
+        without_project(&[("app/web.yaml", &web), ("both.txt", &format!("{metrics}---\n{http}"))]);
+    let text = review(&team, "cp both.txt app/both.yaml");
+    assert!(text.contains("Check 2 restrictions."), "{text}");
+
+    let narrow = metrics.replace("podSelector: {}", "podSelector: {matchLabels: {app: db}}");
+    let team = without_project(&[("app/web.yaml", &web), ("app/policy.yaml", &narrow)]);
+    let text = review(&team, "sed -i 's/matchLabels: {app: db}//' app/policy.yaml");
+    assert!(text.starts_with("OUTAGE (possible)"), "{text}");
+    assert!(text.contains("ports of Deployment web"), "{text}");
+}
+
+#[test]
 fn a_precaution_does_not_hide_a_new_power() {
     let policy = network_policy("ingress: [{ports: [{port: 80}]}]");
     let admin = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRoleBinding\nmetadata: {name: all}\n\
@@ -80,6 +104,7 @@ fn a_lost_key_is_an_alarm_only_if_a_pod_names_it() {
     for writer in [sealed, external, &templated] {
         for (reads, is_alarm) in [
             ("envFrom: [{secretRef: {name: db}}]", false),
+            ("envFrom: [{secretRef: {name: db}}], env: [{name: role, value: db}]", false),
             ("envFrom: [{secretRef: {name: db}}], args: ['$(role)']", true),
             ("env: [{name: R, valueFrom: {secretKeyRef: {name: db, key: role}}}]", true),
         ] {

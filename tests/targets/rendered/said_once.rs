@@ -42,7 +42,7 @@ fn a_workload_of_another_kind_is_one_row() {
         &team,
         "sed -i 's/Deployment/StatefulSet/; s/  strategy:.*/  serviceName: web/' app/web.yaml",
     );
-    assert!(text.starts_with("OUTAGE: replaces Deployment shop/web."), "{text}");
+    assert!(text.starts_with("OUTAGE: replaces Deployment shop/web with a StatefulSet."), "{text}");
     assert!(
         text.contains("Deployment -> StatefulSet") && !text.contains("+ StatefulSet"),
         "{text}"

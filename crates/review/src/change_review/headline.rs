@@ -209,7 +209,10 @@ fn compose(
         // Without one of these two, a part of the change would pass for all of it.
         let needed = if reach.is_empty() { count_width } else { width(&reach) };
         let names_one_of_several = opening.brief_action.is_some() && entries.len() > 1;
-        if (needed > 0 || names_one_of_several) && width(&line) + needed > room {
+        let mut shortest = without_namespaces(&line);
+        shorten_names(&mut shortest, room);
+        let is_too_long = places.is_brief && width(&shortest) > room;
+        if is_too_long || ((needed > 0 || names_one_of_several) && width(&line) + needed > room) {
             line = count_of_changes(&entries, places);
             if may_hide_production {
                 line.extend(production_namespace(&entries, &line));

@@ -52,7 +52,8 @@ pub(super) fn first_sentence(
 }
 
 /// An alarm that is too long leaves more and more to the lines below: its gaps, the namespace of its
-/// object, its places unless one is production, other objects, the middle of the name, and at last the name.
+/// object, the names of its places, other objects, the middle of the name, its places unless one is
+/// production, and at last the name.
 pub(super) fn short_alarm(
     opening: &Opening,
     changed: &PlanSet,
@@ -86,17 +87,20 @@ pub(super) fn short_alarm(
     let brief = places.briefly();
     let needs_places = places.reach_production(reached).then_some(&brief);
     let start = without_other_objects(&action);
-    let mut with_short_names = sentence(start, short, needs_places);
-    shorten_names(&mut with_short_names, room);
+    let with_short_names = |places| {
+        let mut line = sentence(start, short, places);
+        shorten_names(&mut line, room);
+        line
+    };
     let candidates = [
         sentence(&action, whole, Some(places)),
         sentence(&action, short, Some(places)),
         sentence(&action, whole, Some(&brief)),
         sentence(&action, short, Some(&brief)),
-        sentence(&action, whole, needs_places),
-        sentence(&action, short, needs_places),
         sentence(start, whole, Some(places)),
-        with_short_names,
+        with_short_names(Some(&brief)),
+        sentence(&action, whole, needs_places),
+        with_short_names(needs_places),
     ];
     let fitting = candidates.into_iter().find(|line| width(line) <= room);
     fitting.unwrap_or_else(|| sentence(start, |id| Span::name(&id.kind), needs_places))

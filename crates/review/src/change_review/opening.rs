@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use countersign_manifest::document::effect::{ApplyError, Certainty, Class};
+use countersign_manifest::document::json::text;
+use countersign_risk::objects::object_fields::is_workload;
 
 use super::object::{Description, Mark, ObjectChange, Part, Risk};
 use super::places::PlanSet;
@@ -187,6 +189,7 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
     let lost = entries.iter().enumerate().filter(|(_, other)| is_lost_by_renaming(other));
     let lost_by_renaming = BTreeSet::from_iter(lost.map(|(at, _)| at));
 
+    let new_kind = text(&object.change.after, "/kind");
     let is_update = story.is_none() && object.description.verb == Verb::Update;
     let mut brief_action = is_update.then(|| with_verb("changes "));
     let action = match (story, &object.renamed_to, object.description.verb) {
@@ -226,6 +229,14 @@ pub(super) fn about_one(position: usize, entries: &[&Entry<'_>]) -> Option<Openi
         }
         (_, None, Verb::Delete) if object.is_dropped_hook => {
             with_verb(if object.id.kind == "Job" { "stops running " } else { "stops applying " })
+        }
+        (_, None, Verb::Replace)
+            if told.len() == 1
+                && is_workload(&object.id)
+                && new_kind != object.id.kind
+                && !new_kind.is_empty() =>
+        {
+            [with_verb("replaces "), vec![Span::text(" with a "), Span::name(new_kind)]].concat()
         }
         (_, None, Verb::Keep) => with_verb("affects "),
         (_, None, verb) => with_verb(&format!("{}s ", verb.word())),

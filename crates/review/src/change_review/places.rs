@@ -145,6 +145,9 @@ impl Places {
                 let names: Vec<Line> = few.iter().map(|(_, name)| vec![Span::name(name)]).collect();
                 names.join(&Span::text(" and "))
             }
+            [(false, name), (false, _), ..] if !fits(name.len()) => {
+                vec![Span::text(counted(names.len(), "") + ", also production")]
+            }
             [(false, name), others @ ..] => {
                 let production =
                     if fits(name.len()) { Span::name(name) } else { Span::text("production") };

@@ -78,7 +78,9 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
             let has_moved = is_in_newer_group(&old.change.id, &new.change.id);
             let is_same_type = old.id.kind == new.id.kind
                 && (old.change.id.group == new.change.id.group || has_moved);
-            if !is_same_type && !changes_kind_of_workload(&old.change.id, &new.change.id) {
+            if !is_same_type
+                && (new.is_refused || !changes_kind_of_workload(&old.change.id, &new.change.id))
+            {
                 continue;
             }
             let renaming = Renaming { old: &old.id, new: &new.id };

@@ -247,12 +247,21 @@ pub(crate) fn isolates(policy: &Value, direction: &str) -> bool {
     }
 }
 
-/// Whether an egress rule, also one of Cilium, has the port of DNS, or all ports of all namespaces.
+/// Whether an egress rule of a NetworkPolicy has the port of DNS, or all ports of the cluster's resolver.
 pub(crate) fn allows_dns(rule: &Value) -> bool {
-    let mut ports = walk(rule).filter_map(|part| part.get("port"));
-    let everywhere = serde_json::json!({"namespaceSelector": {}});
-    ports.any(|port| port == 53 || port == "53")
-        || (list(rule, "/ports").is_empty() && list(rule, "/to").contains(&everywhere))
+    let is_for_dns = |entry: &Value| {
+        protocol(entry) == "UDP" && entry.get("port").is_none_or(|port| port == 53 || port == "dns")
+    };
+    let has_resolver = |peer: &Value| {
+        let is_everywhere = |selector: &Value| members(selector, "").next().is_none();
+        let namespaces = peer.get("namespaceSelector");
+        namespaces
+            .is_some_and(|one| is_everywhere(one) || has_text(one, &|name| name == "kube-system"))
+    };
+    match (list(rule, "/ports"), list(rule, "/to")) {
+        ([], peers) => peers.is_empty() || peers.iter().any(has_resolver),
+        (ports, _) => ports.iter().any(is_for_dns),
+    }
 }
 
 /// Whether an object holds or mounts persistent data.

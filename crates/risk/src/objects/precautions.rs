@@ -5,11 +5,12 @@
 //! what, and that is an alarm.
 
 use countersign_manifest::document::effect::{Certainty, Change, Class};
+use countersign_manifest::document::json::walk;
 use serde_json::Value;
 
 use super::assessment::{Assessment, ROLE_NARROWED_RULE};
 use super::facts::lost_keys;
-use super::object_fields::{allows_dns, isolates, list, members};
+use super::object_fields::{allows_dns, isolates, list, members, text};
 
 /// The rules that only say that something allows less than it did.
 const RESTRICTING_RULES: [&str; 14] = [
@@ -44,8 +45,9 @@ pub fn is_precaution(change: &Change, assessment: &Assessment) -> bool {
 
 fn may_affect_every_user(change: &Change) -> bool {
     match change.id.kind.as_str() {
-        "NetworkPolicy" | "CiliumNetworkPolicy" | "CiliumClusterwideNetworkPolicy" => {
-            blocks_every_client_or_dns(&change.after, change.id.group == "cilium.io")
+        "NetworkPolicy" => blocks_every_client_or_dns(&change.after),
+        "CiliumNetworkPolicy" | "CiliumClusterwideNetworkPolicy" => {
+            cilium_blocks_every_client_or_dns(&change.after)
         }
         "Role" | "ClusterRole" => list(&change.after, "/rules").is_empty(),
         // Nobody has looked for the readers of keys that are not known.
@@ -54,17 +56,22 @@ fn may_affect_every_user(change: &Change) -> bool {
     }
 }
 
-fn blocks_every_client_or_dns(policy: &Value, is_of_cilium: bool) -> bool {
+fn blocks_every_client_or_dns(policy: &Value) -> bool {
+    (isolates(policy, "Ingress") && list(policy, "/spec/ingress").is_empty())
+        || (isolates(policy, "Egress") && !list(policy, "/spec/egress").iter().any(allows_dns))
+}
+
+/// For Cilium, a rule without peers and ports allows nothing, and a port without a protocol has all.
+fn cilium_blocks_every_client_or_dns(policy: &Value) -> bool {
     let bodies = || policy.get("spec").into_iter().chain(list(policy, "/specs"));
-    let restricts = |direction: &str, field: &str| match is_of_cilium {
-        true => bodies().any(|body| body.get(field).is_some()),
-        false => isolates(policy, direction),
+    let lacks = |direction: &str, is_wanted: fn(&Value) -> bool| {
+        let mut rules = bodies().filter_map(|body| body.get(direction)).peekable();
+        rules.peek().is_some() && !rules.flat_map(|all| list(all, "")).any(is_wanted)
     };
-    // For Cilium, a rule without peers and ports allows nothing.
-    let incoming = bodies().flat_map(|body| list(body, "/ingress"));
-    let mut fields = incoming.flat_map(|rule| members(rule, ""));
-    let lists_clients = fields.any(|(_, items)| !list(items, "").is_empty());
-    let mut outgoing = bodies().flat_map(|body| list(body, "/egress"));
-    (restricts("Ingress", "ingress") && !lists_clients)
-        || (restricts("Egress", "egress") && !outgoing.any(allows_dns))
+    let has_clients =
+        |rule: &Value| members(rule, "").any(|(_, items)| !list(items, "").is_empty());
+    let has_dns = |rule: &Value| {
+        walk(rule).any(|entry| text(entry, "/port") == "53" && text(entry, "/protocol") != "TCP")
+    };
+    lacks("ingress", has_clients) || lacks("egress", has_dns)
 }

@@ -41,6 +41,18 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
             ChangeKind::Update | ChangeKind::Replace | ChangeKind::NoOp => {}
         }
     }
+    check_closed_ports(context, out);
+}
+
+/// Names a workload that the directory shows to be cut off by its first policy.
+fn check_closed_ports(context: &RuleContext<'_>, out: &mut Findings) {
+    let mut edges = context.outgoing(edge_types::PERMITS);
+    if (out.has("policy.first") || out.has("policy.pods"))
+        && let Some(edge) = edges.find(|edge| edge_types::part(&edge.by).is_empty())
+    {
+        let says = format!("no policy admits any of the ports of {}", quote::object(&edge.to));
+        out.add(OUTAGE, POSSIBLE, "policy.ports-closed", says);
+    }
 }
 
 /// A deleted policy opens nothing if unchanged ones go on restricting its pods.
@@ -121,13 +133,6 @@ fn check_isolation(context: &RuleContext<'_>, direction: Direction, out: &mut Fi
             Direction::Egress => "running pods reach only what it lists, and that includes DNS",
         };
         out.add(OUTAGE, POSSIBLE, "policy.first", says);
-        if direction == Direction::Ingress
-            && context.verb == ChangeKind::Create
-            && let Some(edge) = context.outgoing(edge_types::PERMITS).next()
-        {
-            let says = format!("it lists none of the ports of {}", quote::object(&edge.to));
-            out.add(OUTAGE, POSSIBLE, "policy.ports-closed", says);
-        }
     }
 }
 

@@ -7,6 +7,7 @@
 mod absent_accounts;
 mod admissions;
 mod certificates;
+mod closed_ports;
 mod generated_policies;
 mod guards;
 mod held_rights;
@@ -163,7 +164,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
         edges.extend(restrictions::only_new_pods(graph, change));
         edges.extend(restrictions::new_namespace(graph, change));
         edges.extend(restrictions::already_restricted(graph, change));
-        edges.extend(restrictions::closed_ports(graph, change));
+        edges.extend(closed_ports::find(graph, change));
         edges.extend(restrictions::selects_nothing(graph, change));
         edges.extend(capacity::room::evidence(graph, change));
         edges.extend(default_moves(graph, change));

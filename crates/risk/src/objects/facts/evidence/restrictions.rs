@@ -7,12 +7,9 @@ use serde_json::{Value, json};
 use super::{Evidence, has_unseen_pods, known_workloads};
 use crate::objects::assessment::ChangeView;
 use crate::objects::class::is_refused_by_cilium;
-use crate::objects::facts::declared_links::edge;
 use crate::objects::facts::graph::{Graph, Node, Side};
-use crate::objects::facts::{edge_types, required_lists};
-use crate::objects::object_fields::{
-    annotation, container_ports, id, isolates, list, template, text,
-};
+use crate::objects::facts::required_lists;
+use crate::objects::object_fields::{annotation, id, isolates, list, text};
 use crate::objects::selectors::Requirements;
 use crate::rules::pattern::glob;
 use crate::rules::references::type_name;
@@ -20,7 +17,7 @@ use crate::rules::references::type_name;
 /// Istio's policies in this namespace apply to the whole mesh.
 const MESH_ROOT: &str = "istio-system";
 
-const NETWORK_POLICY: (&str, &str) = ("networking.k8s.io", "NetworkPolicy");
+pub(super) const NETWORK_POLICY: (&str, &str) = ("networking.k8s.io", "NetworkPolicy");
 const CILIUM_POLICY: (&str, &str) = ("cilium.io", "CiliumNetworkPolicy");
 const CLUSTERWIDE_POLICY: (&str, &str) = ("cilium.io", "CiliumClusterwideNetworkPolicy");
 
@@ -56,34 +53,6 @@ pub(super) fn selection(id: &ResourceId, object: &Value) -> Option<Requirements>
 fn is_selected(workload: &Node<'_>, selection: &Requirements) -> bool {
     let mut sides = Side::BOTH.into_iter().filter_map(|side| workload.pod_labels(side));
     sides.any(|labels| selection.matches(&labels.cloned().unwrap_or_default()))
-}
-
-/// An edge to a running workload that declares ports, of which a new NetworkPolicy admits none.
-pub(super) fn closed_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
-    let rules = list(change.after, "/spec/ingress");
-    let is_new = change.before.is_null()
-        && (change.id.group.as_str(), change.id.kind.as_str()) == NETWORK_POLICY;
-    if !is_new || rules.is_empty() || rules.iter().any(|rule| list(rule, "/ports").is_empty()) {
-        return None;
-    }
-    let admits = |(name, number): (&str, i64)| {
-        rules.iter().flat_map(|rule| list(rule, "/ports")).any(|entry| {
-            let is_range = entry.get("endPort").is_some();
-            is_range || entry.get("port").is_none_or(|port| port == name || port == number)
-        })
-    };
-    let is_closed = |node: &&Node<'_>| {
-        let pod = node.after.and_then(|object| template(&node.id.group, &node.id.kind, object));
-        let ports = Vec::from_iter(pod.into_iter().flat_map(container_ports));
-        node.before.is_some() && !ports.is_empty() && !ports.into_iter().any(admits)
-    };
-    let (namespace, selection) = (&change.id.namespace, selection(&change.id, change.after)?);
-    graph.request(|lists| required_lists::workloads(lists, namespace));
-    let workload = graph
-        .in_namespace(namespace)
-        .filter(|node| is_selected(node, &selection))
-        .find(is_closed)?;
-    Some(Edge { after: false, ..edge(&change.id, workload.id, edge_types::PERMITS) })
 }
 
 pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {

@@ -69,7 +69,7 @@ pub(crate) fn lost_keys<'o>(before: &'o Value, after: &Value) -> BTreeSet<&'o st
     old.into_keys().filter(|key| !new.contains_key(key)).collect()
 }
 
-/// Whether a reader of a Secret names one of the `keys`, or goes on taking all of them, as an Ingress or a
+/// Whether a reader of a Secret requires one of the `keys`, or goes on taking all of them, as an Ingress or a
 /// mount does. Only its program knows which variables of `envFrom` it needs.
 pub(in crate::objects::facts) fn needs_keys(
     reader: &Node<'_>,
@@ -77,12 +77,29 @@ pub(in crate::objects::facts) fn needs_keys(
     secret: &str,
 ) -> bool {
     let Some(object) = reader.after else { return false };
-    let takes_all = |object: &Value| {
-        walk(object).any(|part| is_whole(part, secret)) && !takes_only_variables(object, secret)
-    };
-    names_key(object, keys, secret)
-        || keys.iter().any(|key| expands(object, key))
-        || (reader.before.is_some_and(takes_all) && takes_all(object))
+    let took_all =
+        reader.before.is_some_and(|old| required_keys(old, secret).any(|own| own.is_empty()));
+    let is_affected =
+        |own: Vec<&str>| own.iter().any(|key| keys.contains(key)) || (own.is_empty() && took_all);
+    let is_expanded =
+        |key: &&str| expands(object, key) && !walk(object).any(|part| text(part, "/name") == *key);
+    required_keys(object, secret).any(is_affected) || keys.iter().any(is_expanded)
+}
+
+/// The keys that each required reference to a Secret names; none if it takes all as files or values.
+fn required_keys<'o>(object: &'o Value, secret: &'o str) -> impl Iterator<Item = Vec<&'o str>> {
+    let references = walk(object).filter(move |part| {
+        let has_keys = part.get("key").is_some() || part.get("items").is_some();
+        let is_named =
+            text(part, "/name") == secret && (has_keys || text(part, "/kind") == "Secret");
+        (is_named || text(part, "/secretName") == secret)
+            && part.get("optional") != Some(&Value::Bool(true))
+    });
+    references.map(|reference| {
+        let of_items = list(reference, "/items").iter().map(|item| text(item, "/key"));
+        let all = of_items.chain([text(reference, "/key"), text(reference, "/valuesKey")]);
+        all.filter(|key| !key.is_empty()).collect()
+    })
 }
 
 /// Whether an object has a Secret in `envFrom`, and mounts no files of it.
