@@ -158,7 +158,7 @@ fn report_outcome(
                 _ => format!("{written} written, {left} not"),
             };
             session.print_line(&format!(
-                "Given up: {plan} stays half-applied ({how}); the target is free again."
+                "Abandoned: {plan} stays partly applied ({how}); the target is free again."
             ));
             session.print_line(&format!("Receipt: {shown}"));
             return Ok(Code::Ok);

@@ -110,7 +110,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
         coverage.states.iter().filter(|(path, _)| !is_plan_record(&request.prefix, path))
     {
         let state = match state {
-            PathState::Outside => "is outside all targets",
+            PathState::Outside => "is read by no target",
             PathState::NoEffect => "has no effect on what is rendered",
             PathState::Covered if !listed.contains(path) => {
                 "is covered by the plans of the targets that render it"

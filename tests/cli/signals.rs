@@ -172,10 +172,10 @@ fn a_partial_apply_can_be_given_up() {
     assert_eq!(wait(child).status.code(), Some(21));
     let abandon = [&apply[..], &["--abandon", "--reason", "wrong namespace"]].concat();
     let run = shop.run(&abandon).exits(0);
-    assert!(run.stdout.contains("Given up"), "{run:#?}");
+    assert!(run.stdout.contains("Abandoned"), "{run:#?}");
     shop.run(&abandon).exits(1).says(&["nothing to resume or to give up"]);
     let status = shop.run(&["status"]).exits(0).stdout;
-    assert!(status.contains("given up half-way"), "{status}");
+    assert!(status.contains("abandoned half-way"), "{status}");
 }
 
 #[test]

@@ -117,7 +117,7 @@ fn describe_missing(missing: &MissingApprovals) -> String {
         _ => format!("{count} people with the role {role}"),
     };
     match could.is_empty() {
-        true => format!("{places}; no eligible approver is left."),
+        true => format!("{places}; nobody who can sign is left."),
         false => format!("{places} ({}).", who_must_sign(missing)),
     }
 }

@@ -56,8 +56,7 @@ pub fn receipts(entries: &[Entry<'_>], rejections: &[DecisionReason], style: Sty
     if broken == 0 {
         sheet.line(&match entries.len() {
             0 => "No receipts.".to_owned(),
-            1 => format!("{count}; the chain holds."),
-            _ => format!("{count}; each follows from the previous one of its target."),
+            _ => format!("{count}; the chain holds."),
         });
     } else {
         let told = format!("{count}; THE CHAIN DOES NOT HOLD at {broken} of them.");

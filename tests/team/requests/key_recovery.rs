@@ -35,7 +35,7 @@ fn the_only_signature_of_a_replacement_is_asked_of_the_third_person() {
     let office = Office::new("", &[], setup);
     office.ok(r#"cs trust add carol --key ../new.pub --role approver; cs trust revoke "$(fingerprint carol)""#);
     office.says("cs plan", 0, "Missing: 1 approver (bob).");
-    office.says("approve alice", 1, "eligible approvers: bob Caused by");
+    office.says("approve alice", 1, "who can sign: bob Caused by");
     office.says("approve bob; check; land", 0, "Recorded plans/one-rules");
 }
 
@@ -49,6 +49,15 @@ fn revocation_in_a_ref() -> Team {
 }
 
 const THIEF_REJECTS: &str = "git clean -qfd; cs reject --pr one --key ../bob --reason";
+
+#[test]
+fn a_signer_confirms_a_rejection_that_no_check_has_set_aside_yet() {
+    let team = revocation_in_a_ref();
+    team.ok(&format!("{THIEF_REJECTS} mine"));
+    let (code, said) = team.run(&format!("{SIGN}sign alice"));
+    assert!(code == 1 && said.contains("--acknowledge rejection"), "{said}");
+    assert!(said.contains("is set aside") && !said.contains("Not to be merged"), "{said}");
+}
 
 #[test]
 fn a_key_cannot_reject_its_own_revocation_before_any_judge() {

@@ -66,7 +66,7 @@ fn a_file_that_no_target_reads_needs_the_ordinary_quorum_and_no_acknowledgement(
 #[test]
 fn what_is_listed_as_not_deployed_passes_only_while_no_target_reads_it() {
     let team = shop("");
-    team.says("echo text > NOTES.md; check", 0, "NOTES.md is outside all targets");
+    team.says("echo text > NOTES.md; check", 0, "NOTES.md is read by no target");
     rewrite_rules(
         &team,
         "echo 'configMapGenerator: [{name: page, namespace: shop, files: [page.md]}]' >> overlay/kustomization.yaml; echo one > overlay/page.md",

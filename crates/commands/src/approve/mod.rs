@@ -457,7 +457,7 @@ fn ensure_approval_counts(
         Code::Error,
         format!("an approval by {who} would not count for this plan"),
     )
-    .because(format!("it needs {}; eligible approvers: {could}", wanted.join(" and ")))
+    .because(format!("it needs {}; who can sign: {could}", wanted.join(" and ")))
     .because("you cannot approve your own change, or a plan made with your planner key, unless trust.json allows self-approval")
-    .hint("ask one of the eligible approvers"))
+    .hint("ask somebody who can sign"))
 }

@@ -3,9 +3,10 @@
 //! No judge makes an exception for that rejection. The jobs move its file instead, so that the check, the
 //! audit, the publisher and the verifier all read the same records.
 
-use countersign_change::request::{RequestError, WorkTree, is_plan_record, merge_result};
+use countersign_change::request::{Records, RequestError, WorkTree, is_plan_record, merge_result};
 use countersign_core::trust::root::TrustRoot;
 use countersign_gate::is_key_recovery;
+use countersign_gate::request::Request;
 use countersign_project::git::{Difference, ObjectId};
 use countersign_project::trusted::Trusted;
 use countersign_verify::rules::TRUST_FILE;
@@ -54,4 +55,24 @@ pub(crate) fn revokes_key(
         let mut keys = next.all_keys().into_iter().filter(|key| !next.is_revoked_key(key));
         !keys.any(|key| key.fingerprint() == person.fingerprint)
     }))
+}
+
+/// Sets aside the rejections that the next check will. Otherwise a signer would take them for a veto that stays.
+pub(super) fn foresee_key_recovery(
+    request: &mut Request,
+    records: &Records,
+    tree: &WorkTree,
+    trusted: &Trusted,
+) -> Result<(), RequestError> {
+    let changes = &request.changes;
+    if !request.rejections.is_empty()
+        && let Some(recovered) =
+            recovered_root(tree, &changes.after, &changes.differences, trusted)?
+    {
+        for lapsed in records.rejections_to_set_aside(tree, &recovered, trusted)? {
+            request.rejections.retain(|_, rejection| lapsed.decision.as_ref() != Some(rejection));
+            request.lapsed_rejections.push(lapsed);
+        }
+    }
+    Ok(())
 }

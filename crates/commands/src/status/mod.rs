@@ -81,7 +81,7 @@ impl PlanState {
             Self::NotReady => "applied, and the rollout failed",
             Self::Begun => "begun and not finished",
             Self::RolledBack => "failed and rolled back",
-            Self::Abandoned => "given up half-way",
+            Self::Abandoned => "abandoned half-way",
             Self::Waiting => "waiting for approvals",
             Self::Ready => "ready",
             Self::Frozen => "frozen",

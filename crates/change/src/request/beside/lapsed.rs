@@ -41,6 +41,30 @@ impl Records {
         });
         Ok(lapsed.collect())
     }
+
+    /// The rejections that the next check sets aside, because their keys are gone from `recovered`.
+    ///
+    /// # Errors
+    /// [`RequestError`].
+    pub fn rejections_to_set_aside(
+        &self,
+        tree: &WorkTree,
+        recovered: &TrustRoot,
+        trusted: &Trusted,
+    ) -> Result<Vec<LapsedRejection>, RequestError> {
+        let files = self.only(|path| path.starts_with(REQUESTS)).decisions(tree)?;
+        let losing = files.iter().filter(|file| loses_key(file, &trusted.root, recovered));
+        let rejections =
+            losing.filter(|file| valid_rejection(file, trusted).is_some()).map(|file| {
+                LapsedRejection {
+                    decision: read_for_audit(file, &trusted.root)
+                        .ok()
+                        .map(|signed| signed.predicate),
+                    is_set_aside: true,
+                }
+            });
+        Ok(rejections.collect())
+    }
 }
 
 impl RequestRef {
@@ -59,11 +83,10 @@ impl RequestRef {
         let movable = self.records.only(|path| recovered.is_some() || path.contains(SET_ASIDE));
         let mut edits = Vec::new();
         for file in movable.decisions(tree)? {
-            let loses_key = is_authentic_rejection(&file, root)
-                && recovered.is_some_and(|next| !is_authentic_rejection(&file, next));
+            let is_revoked = recovered.is_some_and(|next| loses_key(&file, root, next));
             let is_veto =
                 rejection_in(&file, &trusted.config.name, self.id.as_str(), root).is_some();
-            let directory = match (is_set_aside(&file), loses_key) {
+            let directory = match (is_set_aside(&file), is_revoked) {
                 (false, true) => SET_ASIDE,
                 (true, false) if is_veto => "approvals/",
                 _ => continue,
@@ -85,6 +108,10 @@ impl RequestRef {
 
 pub(super) fn is_set_aside(file: &ApprovalFile) -> bool {
     split_request_path(&file.name).is_some_and(|(_, name)| name.starts_with(SET_ASIDE))
+}
+
+fn loses_key(rejection: &ApprovalFile, root: &TrustRoot, next: &TrustRoot) -> bool {
+    is_authentic_rejection(rejection, root) && !is_authentic_rejection(rejection, next)
 }
 
 /// Whether a valid key of `root` rejects something with this file, be it a plan or a pull request.

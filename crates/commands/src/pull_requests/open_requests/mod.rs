@@ -25,6 +25,7 @@ use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_review::shell_quote;
 
+use super::key_recovery::foresee_key_recovery;
 use super::rejections::RejectionCopies;
 use crate::Session;
 use crate::plan_files::folder::{self, PlanFolder};
@@ -111,7 +112,10 @@ impl Origin {
         let records =
             request.beside.as_ref().map(|beside| beside.records.clone()).unwrap_or_default();
         // Nothing is built, because that would run programs. The check does it.
-        let read = Request::read(tree, base, &request.head, stage, &records, trusted)?;
+        let mut read = Request::read(tree, base, &request.head, stage, &records, trusted)?;
+        if stage == Stage::Open {
+            foresee_key_recovery(&mut read, &records, tree, trusted)?;
+        }
         let changes = &read.changes;
         let files = checkout::temp_folder("base", session)?;
         let (mut plans, mut opened) = (Vec::new(), Vec::new());
