@@ -61,3 +61,15 @@ fn a_block_that_a_patch_overwrites_is_shown_beside_an_edit_with_an_effect() {
     );
     assert!(text.contains("+    zone: south"), "{text}");
 }
+
+#[test]
+fn a_long_alarm_still_says_that_a_namespace_of_production_changes() {
+    let [dev, prod] = ["dev", "prod"].map(|name| {
+        let namespace = format!("namespace: integration-project-of-the-second-group-{name}");
+        WEB.replace("namespace: shop", &namespace).replace("web:1.0", name)
+    });
+    let team = without_project(&[("app/a.yaml", &dev), ("app/b.yaml", &prod), ("app/c.yaml", WEB)]);
+    let text = review(&team, "rm app/a.yaml app/b.yaml");
+    let line = text.lines().next().unwrap();
+    assert!(line.starts_with("OUTAGE") && line.contains("prod") && line.len() <= 100, "{text}");
+}

@@ -181,7 +181,12 @@ fn compose(
     {
         let unread = plans_where(plans, |plan| plan.first_unread.is_some());
         let room = MAX_COLUMNS.saturating_sub(word.len());
-        let line = short_alarm(&opening, &plans_of(&entries), &unread, places, room);
+        let within = |room| short_alarm(&opening, &plans_of(&entries), &unread, places, room);
+        let mut line = within(room);
+        if may_hide_production && !production_namespace(&entries, &line).is_empty() {
+            let reach = " Reaches production.";
+            line = [within(room.saturating_sub(reach.len())), vec![Span::text(reach)]].concat();
+        }
         return Headline { alarm, line, errors };
     }
 

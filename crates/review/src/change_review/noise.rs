@@ -247,8 +247,8 @@ pub(super) fn omitted_line(entries: &[Entry<'_>]) -> Option<Line> {
         for (kind, count) in omitted {
             *total.entry(*kind).or_default() += count;
         }
-        if !omitted.is_empty() && entry.first.description.is_silent() {
-            silent_objects += 1;
+        if entry.first.description.is_silent() {
+            silent_objects += entry.noisy_copies;
         }
     }
     if total.is_empty() {

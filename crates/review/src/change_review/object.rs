@@ -284,11 +284,9 @@ impl Description {
 pub(crate) fn effects(assessment: &Assessment, shown: &[Part]) -> Vec<Line> {
     let mut effects = Vec::new();
     let reasons = assessment.reasons.iter().filter(|reason| is_about_object(reason));
-    for (_, alike) in
-        super::group_by(reasons.map(|reason| ((&reason.rule, without_field(reason)), reason)))
-    {
+    for (_, alike) in super::group_by(reasons.map(|reason| (without_field(reason), reason))) {
         let Some(reason) = alike.first() else { continue };
-        // A rule that holds for several fields says so once, and the row lists the fields.
+        // What holds for several fields is said once, and the row lists the fields.
         let has_several_fields = alike.iter().any(|other| other.says != reason.says);
         let says = if has_several_fields || repeats_long_values(reason, shown) {
             without_field(reason)

@@ -34,8 +34,10 @@ pub(crate) struct Entry<'e> {
     pub(crate) plans: PlanSet,
     /// Its namespaces, if they differ between the plans.
     namespaces: BTreeSet<&'e str>,
-    /// The most noise of each kind that any of the plans has.
+    /// The noise of all the plans together.
     pub(crate) omitted: Omitted,
+    /// In how many of the plans the object has noise.
+    pub(crate) noisy_copies: usize,
 }
 
 /// One or more objects, and what happens to each of them.
@@ -86,13 +88,13 @@ pub(crate) fn merge_places<'e>(plans: &'e [PlanChanges<'_>], places: &Places) ->
                 namespaces.insert(object.id.namespace.as_str());
             }
             for (kind, count) in &object.omitted {
-                let most = omitted.entry(*kind).or_default();
-                *most = (*most).max(*count);
+                *omitted.entry(*kind).or_default() += count;
             }
         }
         entries.push(Entry {
             namespaces,
             omitted,
+            noisy_copies: members.iter().filter(|(_, object)| !object.omitted.is_empty()).count(),
             first,
             id: if has_one_id { first.id.clone() } else { without_namespace(&first.id) },
             plans: members.iter().map(|(plan, _)| *plan).collect(),

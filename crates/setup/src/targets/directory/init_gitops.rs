@@ -289,7 +289,12 @@ impl Gitops {
                     name.replace('/', "-").replace(['$', '{', '}'], "")
                 });
                 let environment = environment.clone().or_else(|| environment_in(cluster.as_ref()?));
-                let wanted = cluster.map_or(path.clone(), |cluster| format!("{path}-{cluster}"));
+                let wanted = match cluster {
+                    None => path.clone(),
+                    // The root has taken that name for its own objects.
+                    Some(cluster) if split(&path).1 == cluster => format!("{path}-apps"),
+                    Some(cluster) => format!("{path}-{cluster}"),
+                };
                 let name = unique_name(&wanted, |name| all.iter().any(|one| one.name == *name));
                 all.extend(name.map(|name| ProposedTarget {
                     environment,

@@ -87,7 +87,7 @@ fn check_pods(context: &RuleContext<'_>, out: &mut Findings) {
     let says = match (new.first_beyond(&old), old.first_beyond(&new)) {
         (Some(label), _) => {
             format!(
-                "now applies only to pods with {label}; the others lose the traffic that it allowed"
+                "now applies only to pods with {label}; the others lose the traffic that it allowed, if another policy restricts them"
             )
         }
         (None, Some(label)) => {
