@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 use self::named_request::NamedRequest;
 
-const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`. Without it, `approval-hours` decides. Its default is 4 days, but a project of edition 1 has [default: 8h]";
+const EXPIRES_IN: &str = "How long the approval is valid, such as `30m` or `2d`. Without it, `approval-hours` decides, which is 4 days by default. For a project of edition 1: [default: 8h]";
 
 /// Sign your approval of a pull request, or of plans that wait for you
 ///

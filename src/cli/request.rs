@@ -126,7 +126,7 @@ fn render_coverage(checked: &PullRequestCheck) -> String {
 pub(super) fn ended_standing_message(name: &str) -> String {
     let name = countersign_review::shell_quote(name);
     format!(
-        "This configuration ends auto-approval rule {name}. After the merge, propose it again: `countersign standing renew {name} --until DATE`"
+        "This configuration ends auto-approval rule {name}. After the merge, `countersign standing list` says how to put it back in force"
     )
 }
 

@@ -44,7 +44,7 @@ impl LedgerError {
             }
             Self::Format { .. } => "use the version of countersign that wrote it",
             Self::Damaged { .. } => {
-                "restore it from a backup; an empty ledger would let spent approvals count again"
+                "restore it from a backup; an empty ledger would let used approvals count again"
             }
             Self::Unusable { source, .. } if crate::git::is_refused_push(&**source) => {
                 REFUSED_PUSH_HINT
@@ -53,7 +53,7 @@ impl LedgerError {
                 "check that it exists and that you can reach, read and write it. A shared ledger must answer within `timeout-seconds`; a local one must be private to you, on a disk with free space"
             }
             Self::Rewound { .. } => {
-                "find out who rolled it back, deleted or replaced it, and restore it, or spent approvals would count again (if it was intentional: `countersign ledger forget ID`)"
+                "find out who rolled it back, deleted or replaced it, and restore it, or used approvals would count again (if it was intentional: `countersign ledger forget ID`)"
             }
             Self::Branch { .. } => {
                 "check the branch out again, then `countersign apply {plan} --resume --commit`"

@@ -34,7 +34,7 @@ const OUTCOMES: [Outcome; 5] = [
     },
     Outcome {
         key: "needsAcknowledgement",
-        text: "would have made approvers accept an outage, a loss of data or an unknown effect",
+        text: "would have made approvers acknowledge an outage, a loss of data or an unknown effect",
         applies: |commit| commit.needs_acknowledgement,
     },
     Outcome {

@@ -24,7 +24,7 @@ fn each_commit_is_judged_and_the_riskiest_comes_first() {
             "4 of the last 5 commits",
             "1 25 % would have been denied",
             "1 25 % had an alarm in their first line",
-            "1 25 % would have made approvers accept an outage",
+            "1 25 % would have made approvers acknowledge an outage",
             "1 25 % had an unknown effect",
             "1 25 % would have passed under an auto-approval rule",
             "Tidy up DATA-LOSS: deletes PersistentVolumeClaim shop/uploads (1Gi). DENIED",

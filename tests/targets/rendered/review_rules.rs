@@ -123,9 +123,7 @@ fn long_names_of_clusters_and_objects_leave_the_first_line_within_100_characters
         let text = team.ok(&super::diff::with_programs(&command));
         let first = text.split("\n\n").next().unwrap().lines().next().unwrap();
         assert!(first.len() <= 100 && first.ends_with('.'), "{text}");
-        // An alarm leaves clusters that are not known to be production to its row.
-        let part = if first.starts_with("OUTAGE") { "payment-" } else { "amsterda" };
-        assert!(first.contains(part), "{text}");
+        assert!(first.contains("in 2 targets") || first.contains(clusters[1]), "{text}");
     }
 }
 

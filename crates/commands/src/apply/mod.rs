@@ -300,7 +300,7 @@ fn apply_once(
     };
     let target = connect::open_target(&document.proposal, purpose, (&project, &trusted), session)?;
     stored_plans::store(&cleared, &papers, &ledger)?;
-    session.progress("locking the target, and observing it again");
+    session.progress("locking the target, and planning again");
     let (host, name) = (session.host.clone(), document.proposal.name.clone());
     session.mark_apply_started();
     let authorized = countersign_gate::authorize(

@@ -271,7 +271,7 @@ fn audit_line(
             "{earlier} or more uncovered changes are dated before the period{caveat}"
         ));
     }
-    not_checked.push("live targets, and whether the branch was rewritten; --since COMMIT shows a rewrite, with the last commit of an earlier audit".to_owned());
+    not_checked.push("live targets, and whether the branch or the ledger was rewritten; for the branch, give --since the last commit of an earlier audit, and for the ledger, run `countersign log`".to_owned());
     Ok(Audit { tip: tip.clone(), last_commit, rows, not_checked, has_unread_ledger })
 }
 

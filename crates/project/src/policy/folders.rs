@@ -39,7 +39,9 @@ pub enum BundleError {
         source: FileError,
     },
     /// A file is neither rules nor data.
-    #[error("{file} is neither .rego nor .json nor .yaml nor .risk.toml, so nothing would read it")]
+    #[error(
+        "{file} does not end in .rego, .json, .yaml, .yml or .risk.toml, so nothing would read it"
+    )]
     UnsupportedFile {
         /// `bundle/path`.
         file: String,
