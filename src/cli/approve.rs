@@ -33,7 +33,7 @@ pub(super) struct ApproveArgs {
     plan: Option<PathBuf>,
     /// Approve a pull request: fetch it, show its review, and push your signature. Your checkout
     /// stays as it is
-    #[arg(long = "pr", visible_alias = "request", value_name = "NUMBER|BRANCH")]
+    #[arg(long, visible_alias = "pr", value_name = "NUMBER|BRANCH")]
     #[arg(conflicts_with_all = ["plan", "prepare"])]
     request: Option<String>,
     /// Push your signature to the pull request of the current branch

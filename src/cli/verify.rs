@@ -23,7 +23,7 @@ pub(super) struct VerifyArgs {
     plan: Option<PathBuf>,
     /// Check the checked-out pull request: each changed file of a target must match exactly one
     /// approved plan. `--trusted` must name a checkout of the protected branch
-    #[arg(long = "pr", visible_alias = "request", conflicts_with_all = ["plan", "live", "approvals"])]
+    #[arg(long, visible_alias = "pr", conflicts_with_all = ["plan", "live", "approvals"])]
     request: bool,
     /// Report problems with the pull request but exit successfully
     #[arg(long, requires = "request")]

@@ -381,3 +381,19 @@ fn a_change_that_cannot_be_planned_is_not_said_to_pass() {
     let text = team.says("cs diff --fail-on deny", 10, "it cannot be planned");
     assert!(!text.contains("Policies pass"), "{text}");
 }
+
+#[test]
+fn an_unknown_field_of_a_chart_breaks_the_build_as_it_does_in_kustomize() {
+    let overlay = "resources: [web.yaml]\nhelmCharts: [{name: db, repo: 'https://charts.example', version: 1.0.0}, \
+        {name: cache, repo: 'https://charts.example'}]\n";
+    let team = super::diff::without_project(&[
+        ("clusters/prod/app.yaml", super::diff::FLUX),
+        ("app/kustomization.yaml", overlay),
+        ("app/web.yaml", super::nothing_invented::WEB),
+    ]);
+    let edit = "sed -i 's/version:/additionalArgs: [], &/' app/kustomization.yaml";
+    let message = "field \"additionalArgs\"";
+    team.says(&super::diff::with_programs(&format!("{edit}; kustomize build app")), 1, message);
+    let (code, text) = team.run(&super::diff::with_programs("cs -q diff"));
+    assert!(code != 0 && text.contains("BROKEN") && text.contains(message), "{text}");
+}

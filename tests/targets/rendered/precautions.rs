@@ -144,3 +144,15 @@ fn a_claim_that_goes_with_its_users_keeps_no_pod_from_starting() {
         assert_eq!(text.contains("its volume is kept"), !has_user, "{text}");
     }
 }
+
+#[test]
+fn an_account_may_be_renamed_together_with_a_user_that_has_its_old_name() {
+    let both = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: login, namespace: shop} # renamed\n---\n\
+        apiVersion: secrets.hashicorp.com/v1beta1\nkind: VaultAuth\nmetadata: {name: login, namespace: shop}\n\
+        spec: {kubernetes: {serviceAccount: login}} # user\n";
+    for (lines, is_alarm) in [("renamed", true), ("renamed\\|user", false)] {
+        let team = without_project(&[("app/vault.yaml", both)]);
+        let text = review(&team, &format!("sed -i '/{lines}/s/login/reader/' app/vault.yaml"));
+        assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
+    }
+}

@@ -14,6 +14,33 @@ use crate::gitops::value::{Fields, merge, parse, plain};
 /// Since version 5.8, Kustomize leaves the namespace of an object with this annotation as it is.
 const FROM_CHART: &str = "internal.config.kubernetes.io/helm-generated";
 
+/// The fields of an item of `helmCharts`. Source: Kustomize, `helmchartargs.go`.
+const FIELDS: [&str; 17] = [
+    "additionalValuesFiles",
+    "apiVersions",
+    "debug",
+    "devel",
+    "includeCRDs",
+    "kubeVersion",
+    "name",
+    "nameTemplate",
+    "namespace",
+    "releaseName",
+    "repo",
+    "skipHooks",
+    "skipTests",
+    "valuesFile",
+    "valuesInline",
+    "valuesMerge",
+    "version",
+];
+
+/// Whether Kustomize refuses an item of `helmCharts`. Go matches the names of fields in any case.
+pub(super) fn has_unknown_field(entry: &Value) -> bool {
+    let mut names = entry.as_object().into_iter().flat_map(|fields| fields.keys());
+    names.any(|name| !FIELDS.iter().any(|known| known.eq_ignore_ascii_case(name)))
+}
+
 impl Rewriter<'_> {
     /// The manifests of one chart.
     pub(super) fn inflate(&mut self, entry: &Value) -> Built<Blob> {

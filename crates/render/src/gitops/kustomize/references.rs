@@ -9,6 +9,7 @@ use countersign_manifest::emit;
 use countersign_manifest::kustomization::split;
 use serde_json::{Value, json};
 
+use super::charts::has_unknown_field;
 use super::{Overlay, Place};
 use crate::gitops::download::{Revision, address};
 use crate::gitops::engine::Engine;
@@ -91,6 +92,11 @@ impl<'r> Rewriter<'r> {
         }
         let globals = value.delete("helmGlobals");
         for chart in value.delete("helmCharts").list("") {
+            // Kustomize refuses this in its own words, before it looks for any chart.
+            if self.engine.setup.reads_more && has_unknown_field(chart) {
+                value.slot("helmCharts").push(chart.clone());
+                continue;
+            }
             let mut chart = chart.clone();
             chart.put("chartHome", globals.at("chartHome").clone());
             if !chart.has("namespace") {

@@ -1,8 +1,8 @@
 //! Evidence that a deleted object, which acts only where it is named, is no longer named.
 
-use countersign_core::document::ids::ResourceId;
+use countersign_core::document::ids::{Pointer, ResourceId};
 use countersign_manifest::document::effect::Edge;
-use countersign_manifest::document::json::walk;
+use countersign_manifest::document::json::{walk, walk_with_pointers};
 use serde_json::Value;
 
 use super::{Evidence, has_unseen_pods, written_secrets};
@@ -162,13 +162,28 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     let own = (!is_writer).then_some(gone.id);
     let names: Vec<&str> = provided.iter().chain(own).map(|id| id.name.as_str()).collect();
     graph.request(|lists| names.iter().for_each(|name| required_lists::mentions(lists, name)));
-    let is_naming = |object: &Value| {
+    let has_name =
+        |part: &Value| has_text(part, &|text| names.iter().any(|name| contains_name(text, name)));
+    let refers = |object: &Value| {
         // An object that is named like its namespace is not meant by all that is in there.
-        let metadata = members(object, "/metadata").filter(|(field, _)| *field != "namespace");
+        let metadata = members(object, "/metadata")
+            .filter(|(field, _)| !matches!(*field, "name" | "namespace"));
         let mut parts =
             members(object, "").filter(|(field, _)| *field != "metadata").chain(metadata);
-        parts.any(|(_, part)| {
-            has_text(part, &|text| names.iter().any(|name| contains_name(text, name)))
+        parts.any(|(_, part)| has_name(part))
+    };
+    // An operator may derive the name from that of its object.
+    let is_naming =
+        |object: &Value| refers(object) || object.pointer("/metadata/name").is_some_and(has_name);
+    // It does not where a field had that name, and now has another.
+    let names_another = |node: &Node<'_>| {
+        node.before.zip(node.after).is_some_and(|(old, new)| {
+            let is_replaced = |(path, value): (Pointer, &Value)| {
+                value.is_string()
+                    && has_name(value)
+                    && new.pointer(path.as_str()).is_some_and(|other| other != value)
+            };
+            !refers(new) && walk_with_pointers(old).any(is_replaced)
         })
     };
     let namesakes = namesakes(graph, gone);
@@ -183,7 +198,7 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     };
     let mut secrets = written_secrets(graph, gone, Side::Before);
     secrets.retain(|_| !gone.before.is_some_and(is_advertised));
-    if others().any(|node| node.after.is_some_and(is_naming)) {
+    if others().any(|node| node.after.is_some_and(is_naming) && !names_another(node)) {
         return left_by_readers(gone, &secrets, &Vec::from_iter(others()));
     }
     // A deleted user shows whom an object served just as well as one that stops naming it.
