@@ -80,12 +80,7 @@ pub(super) struct RejectArgs {
     plan: Option<PathBuf>,
     /// Reject a pull request, even one that an auto-approval rule covers, and push that. Your
     /// checkout stays as it is
-    #[arg(
-        long = "pr",
-        visible_alias = "request",
-        value_name = "NUMBER|BRANCH",
-        conflicts_with = "plan"
-    )]
+    #[arg(long, visible_alias = "pr", value_name = "NUMBER|BRANCH", conflicts_with = "plan")]
     request: Option<String>,
     /// The reason to record in the rejection
     #[arg(long)]

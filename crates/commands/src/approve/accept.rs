@@ -53,5 +53,5 @@ pub(super) fn check_option(
     };
     let message = format!("policy {rule} denies the plan, and --accept does not name it");
     Err(WorkflowError::new(Code::PolicyDenied, message)
-        .because_all(&messages(rule, &reviewed.examined)))
+        .because_all(messages(rule, &reviewed.examined)))
 }

@@ -317,7 +317,7 @@ pub(super) fn new_faults<'i>(before: Option<&Inputs>, after: &'i Inputs) -> Vec<
         before.into_iter().flat_map(|inputs| &inputs.gaps).map(|gap| &gap.reason).collect();
     let is_fault = |gap: &&Failure| match gap.blame {
         Blame::Files => !is_placeholder(&gap.reason),
-        // The program may only miss what another gap has left out. But no gap makes Kustomize see an object twice.
+        // The program may only miss what another gap has left out.
         Blame::Program => {
             after.gaps.len() == 1
                 || FAULTS_DESPITE_GAPS.iter().any(|words| gap.detail.contains(words))
