@@ -1,7 +1,7 @@
 //! Without a project, a review finds the clusters that Flux or Argo CD deploys, and no others.
 
 use super::diff::{CLAIM, with_programs, without_project};
-use super::nothing_invented::{CHART, CHARTS, RELEASE, SIZE, WEB, application, review};
+use super::nothing_invented::{CHARTS, RELEASE, WEB, application, review};
 use crate::team::requests::team::config_map;
 
 #[test]
@@ -44,22 +44,6 @@ fn roots_that_may_be_for_separate_clusters_are_said_to_be_taken_for_one() {
             "{text}"
         );
     }
-}
-
-#[test]
-fn the_values_of_another_chart_make_no_target() {
-    let team = without_project(&[
-        ("web/Chart.yaml", CHART),
-        ("web/values.yaml", "size: small\ncolor: red\n"),
-        ("web/operator-values.yaml", "url: a\nwatch: all\n"),
-        ("web/templates/size.yaml", SIZE),
-    ]);
-    let text = review(
-        &team,
-        "sed -i s/small/large/ web/values.yaml; sed -i s/all/none/ web/operator-values.yaml",
-    );
-    assert!(text.contains("1 to change") && text.contains("+watch: none"), "{text}");
-    assert!(!text.contains("misspelled"), "{text}");
 }
 
 #[test]

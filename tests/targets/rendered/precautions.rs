@@ -38,6 +38,12 @@ fn a_new_policy_is_an_alarm_only_if_it_blocks_every_client_or_dns() {
         (network_policy("ingress: [{ports: [{port: 8080}]}]"), true),
         (network_policy("policyTypes: [Egress], egress: [{to: [{namespaceSelector: {}}]}]"), false),
         (cilium_policy("ingress: [{fromEndpoints: []}]"), true),
+        (
+            network_policy(
+                "policyTypes: [Egress], egress: [{to: [{namespaceSelector: {}, podSelector: {matchLabels: {app: db}}}]}]",
+            ),
+            true,
+        ),
         (BINDING.to_owned(), false),
     ] {
         let web = WEB.replace("name: main,", "name: main, ports: [{containerPort: 80}],");
@@ -105,7 +111,10 @@ fn a_lost_key_is_an_alarm_only_if_a_pod_names_it() {
         for (reads, is_alarm) in [
             ("envFrom: [{secretRef: {name: db}}]", false),
             ("envFrom: [{secretRef: {name: db}}], env: [{name: role, value: db}]", false),
-            ("envFrom: [{secretRef: {name: db}}], args: ['$(role)']", true),
+            (
+                "envFrom: [{secretRef: {name: db}}], args: ['$(role)'], ports: [{name: role, containerPort: 80}]",
+                true,
+            ),
             ("env: [{name: R, valueFrom: {secretKeyRef: {name: db, key: role}}}]", true),
         ] {
             let pod = format!(

@@ -72,7 +72,7 @@ pub(super) fn find_charts(
         let own_files: Vec<&str> = files.paths().filter(|path| is_within(path, folder)).collect();
         let mut reads = BTreeSet::from([(*folder).to_owned()]);
         reads.extend(local_dependencies(folder, metadata));
-        let sets = value_sets(folder, metadata, &own_files, files);
+        let sets = value_sets(folder, &own_files, files);
         // Another chart includes this one, and no values of its own say that it is deployed alone.
         if dependencies.contains(*folder) && sets.iter().all(Option::is_none) {
             continue;
@@ -120,23 +120,13 @@ fn remote_sources(metadata: &Value, own_files: &[&str]) -> BTreeSet<String> {
 /// The values files beside a chart, each of which is a deployment; `None` for its defaults alone.
 fn value_sets(
     folder: &str,
-    metadata: &Value,
     own_files: &[&str],
     files: &RepositoryFiles,
 ) -> Vec<Option<ValuesFile>> {
-    // People keep the values of a remote chart beside a chart that goes with it.
-    let is_for_other_chart = |path: &str, variant: &str| {
-        let defaults = resolve(folder, "values.yaml").map(|own| files.document(&own));
-        environment_of_variant(variant).is_none()
-            && list(metadata, "/dependencies").is_empty()
-            && defaults
-                .is_some_and(|defaults| have_different_keys(&defaults, &files.document(path)))
-    };
     let mut sets = Vec::new();
     for path in own_files {
         let below = path.get(folder.len()..).unwrap_or_default().trim_start_matches('/');
-        let variant = values_variant(below).filter(|variant| !is_for_other_chart(path, variant));
-        if let Some((variant, path)) = variant.zip(files.in_project(path)) {
+        if let Some((variant, path)) = values_variant(below).zip(files.in_project(path)) {
             sets.push(Some(ValuesFile { path: path.to_owned(), variant: variant.to_owned() }));
         }
     }
@@ -149,13 +139,6 @@ fn value_sets(
         sets.insert(0, None);
     }
     sets
-}
-
-/// Whether both have several keys, and none in common. A single one may be optional, or misspelled.
-fn have_different_keys(defaults: &Value, values: &Value) -> bool {
-    defaults.as_object().zip(values.as_object()).is_some_and(|(known, set)| {
-        known.len() > 1 && set.len() > 1 && !set.keys().any(|key| known.contains_key(key))
-    })
 }
 
 /// `prod` for `values-prod.yaml`, `values.prod.yaml`, `values/prod.yaml` or `prod-values.yaml`.

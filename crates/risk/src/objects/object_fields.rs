@@ -252,11 +252,12 @@ pub(crate) fn allows_dns(rule: &Value) -> bool {
     let is_for_dns = |entry: &Value| {
         protocol(entry) == "UDP" && entry.get("port").is_none_or(|port| port == 53 || port == "dns")
     };
+    let admits = |selector: &Value, names: &[&str]| {
+        members(selector, "").next().is_none() || has_text(selector, &|name| names.contains(&name))
+    };
     let has_resolver = |peer: &Value| {
-        let is_everywhere = |selector: &Value| members(selector, "").next().is_none();
-        let namespaces = peer.get("namespaceSelector");
-        namespaces
-            .is_some_and(|one| is_everywhere(one) || has_text(one, &|name| name == "kube-system"))
+        peer.get("namespaceSelector").is_some_and(|one| admits(one, &["kube-system"]))
+            && peer.get("podSelector").is_none_or(|one| admits(one, &["kube-dns", "coredns"]))
     };
     match (list(rule, "/ports"), list(rule, "/to")) {
         ([], peers) => peers.is_empty() || peers.iter().any(has_resolver),

@@ -1,6 +1,6 @@
 //! Evidence that a deleted object, which acts only where it is named, is no longer named.
 
-use countersign_core::document::ids::{Pointer, ResourceId};
+use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::{walk, walk_with_pointers};
 use serde_json::Value;
@@ -10,7 +10,7 @@ use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::{references, required_lists};
 use crate::objects::object_fields::{
-    RBAC, has_text, has_values_in_file, is_operator_kind, is_true_at, members,
+    RBAC, has_text, has_values_in_file, is_operator_kind, is_true_at, members, text,
 };
 use crate::rules::pattern::glob;
 use crate::rules::references::type_name;
@@ -155,6 +155,18 @@ fn unread_secret(graph: &Graph<'_>, gone: &Node<'_>, namesakes: &[&Node<'_>]) ->
     Some(Evidence::Unread.edge(gone.id, witness))
 }
 
+/// Whether a field such as `serviceAccount` had the name of `gone`, and now has another.
+fn replaces_reference(old: &Value, new: &Value, gone: &ResourceId) -> bool {
+    let kind = gone.kind.to_ascii_lowercase();
+    walk_with_pointers(old).any(|(path, value)| {
+        let path = path.as_str();
+        *value == gone.name
+            && path.starts_with("/spec/")
+            && path.to_ascii_lowercase().contains(&kind)
+            && !["", gone.name.as_str()].contains(&text(new, path))
+    })
+}
+
 fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     let provided = graph.provided(gone, Side::Before);
     // Nothing refers to the writer of a Secret, but only to that Secret.
@@ -175,16 +187,9 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     // An operator may derive the name from that of its object.
     let is_naming =
         |object: &Value| refers(object) || object.pointer("/metadata/name").is_some_and(has_name);
-    // It does not where a field had that name, and now has another.
     let names_another = |node: &Node<'_>| {
-        node.before.zip(node.after).is_some_and(|(old, new)| {
-            let is_replaced = |(path, value): (Pointer, &Value)| {
-                value.is_string()
-                    && has_name(value)
-                    && new.pointer(path.as_str()).is_some_and(|other| other != value)
-            };
-            !refers(new) && walk_with_pointers(old).any(is_replaced)
-        })
+        let sides = node.before.zip(node.after);
+        sides.is_some_and(|(old, new)| !refers(new) && replaces_reference(old, new, gone.id))
     };
     let namesakes = namesakes(graph, gone);
     // In a namespace with such a Secret of its own, the bare name means that one.

@@ -81,20 +81,27 @@ pub(in crate::objects::facts) fn needs_keys(
         reader.before.is_some_and(|old| required_keys(old, secret).any(|own| own.is_empty()));
     let is_affected =
         |own: Vec<&str>| own.iter().any(|key| keys.contains(key)) || (own.is_empty() && took_all);
-    let is_expanded =
-        |key: &&str| expands(object, key) && !walk(object).any(|part| text(part, "/name") == *key);
+    let is_expanded = |key: &&str| {
+        expands(object, key)
+            && !walk(object)
+                .flat_map(|part| list(part, "/env"))
+                .any(|variable| text(variable, "/name") == *key)
+    };
     required_keys(object, secret).any(is_affected) || keys.iter().any(is_expanded)
 }
 
 /// The keys that each required reference to a Secret names; none if it takes all as files or values.
 fn required_keys<'o>(object: &'o Value, secret: &'o str) -> impl Iterator<Item = Vec<&'o str>> {
-    let references = walk(object).filter(move |part| {
-        let has_keys = part.get("key").is_some() || part.get("items").is_some();
-        let is_named =
-            text(part, "/name") == secret && (has_keys || text(part, "/kind") == "Secret");
-        (is_named || text(part, "/secretName") == secret)
-            && part.get("optional") != Some(&Value::Bool(true))
-    });
+    let all_variables = Vec::from_iter(walk(object).flat_map(|part| list(part, "/envFrom")));
+    let nested = walk(object)
+        .filter(move |part| !all_variables.contains(part))
+        .flat_map(|part| ["secret", "secretRef"].into_iter().filter_map(|field| part.get(field)));
+    let with_keys =
+        walk(object).filter(|part| part.get("key").is_some() || text(part, "/kind") == "Secret");
+    let by_name = nested.chain(with_keys).filter(move |part| text(part, "/name") == secret);
+    let references = by_name
+        .chain(walk(object).filter(move |part| text(part, "/secretName") == secret))
+        .filter(|part| part.get("optional") != Some(&Value::Bool(true)));
     references.map(|reference| {
         let of_items = list(reference, "/items").iter().map(|item| text(item, "/key"));
         let all = of_items.chain([text(reference, "/key"), text(reference, "/valuesKey")]);
