@@ -34,18 +34,24 @@ pub(super) fn show(
         return Code::Usage;
     }
     let command = command_path(arguments);
-    let fault = match stray_word(error).filter(|_| command == "countersign plan") {
-        Some(word) => file_without_option(word),
-        None => usage_error(&text, &command),
+    let fault = match (command.as_str(), unexpected_argument(error)) {
+        ("countersign plan", Some(word)) if !word.starts_with('-') => file_without_option(word),
+        ("countersign apply", Some("--force")) => no_force(),
+        _ => usage_error(&text, &command),
     };
     output::write_error(&fault, output, process);
     Code::Usage
 }
 
-/// The unexpected argument, unless it is an option.
-fn stray_word(error: &clap::Error) -> Option<&str> {
+fn unexpected_argument(error: &clap::Error) -> Option<&str> {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidArg) else { return None };
-    (error.kind() == ErrorKind::UnknownArgument && !word.starts_with('-')).then_some(word)
+    (error.kind() == ErrorKind::UnknownArgument).then_some(word)
+}
+
+fn no_force() -> WorkflowError {
+    WorkflowError::new(Code::Usage, "an apply cannot be forced")
+        .hint("`countersign status` says what a plan lacks")
+        .hint("if trust.json allows it, one person can sign with `countersign approve --emergency`")
 }
 
 fn file_without_option(word: &str) -> WorkflowError {

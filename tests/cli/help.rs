@@ -118,3 +118,10 @@ fn a_wrong_line_says_what_is_wrong_and_where_help_is() {
     }
     assert_snapshot!(shop.told());
 }
+
+#[test]
+fn a_forced_apply_points_to_the_emergency() {
+    let shop = Shop::bare();
+    shop.run(&["apply", "p", "--force"]).exits(64);
+    assert!(shop.told().contains("approve --emergency"));
+}

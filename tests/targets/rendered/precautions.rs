@@ -44,6 +44,12 @@ fn a_new_policy_is_an_alarm_only_if_it_blocks_every_client_or_dns() {
             ),
             true,
         ),
+        (
+            cilium_policy(
+                "ingress: [{fromEntities: [cluster]}], enableDefaultDeny: {egress: true}",
+            ),
+            true,
+        ),
         (BINDING.to_owned(), false),
     ] {
         let web = WEB.replace("name: main,", "name: main, ports: [{containerPort: 80}],");

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::assessment::{Assessment, ROLE_NARROWED_RULE};
 use super::facts::lost_keys;
-use super::object_fields::{allows_dns, isolates, list, members, text};
+use super::object_fields::{allows_dns, is_true_at, isolates, list, members, text};
 
 /// The rules that only say that something allows less than it did.
 const RESTRICTING_RULES: [&str; 14] = [
@@ -65,8 +65,13 @@ fn blocks_every_client_or_dns(policy: &Value) -> bool {
 fn cilium_blocks_every_client_or_dns(policy: &Value) -> bool {
     let bodies = || policy.get("spec").into_iter().chain(list(policy, "/specs"));
     let lacks = |direction: &str, is_wanted: fn(&Value) -> bool| {
-        let mut rules = bodies().filter_map(|body| body.get(direction)).peekable();
-        rules.peek().is_some() && !rules.flat_map(|all| list(all, "")).any(is_wanted)
+        let denies = |body: &Value| {
+            body.get(direction).is_some()
+                || is_true_at(body, &format!("/enableDefaultDeny/{direction}"))
+        };
+        let mut rules =
+            bodies().filter_map(|body| body.get(direction)).flat_map(|all| list(all, ""));
+        bodies().any(denies) && !rules.any(is_wanted)
     };
     let has_clients =
         |rule: &Value| members(rule, "").any(|(_, items)| !list(items, "").is_empty());
