@@ -26,6 +26,12 @@ pub(super) fn run(
 
 /// Without `--trusted`, the apply that a hint names would be refused, or judged by other rules.
 fn repeat_trusted_in_hints(error: &WorkflowError, trusted: &Path) -> WorkflowError {
+    let hints = error.hints().iter().map(|hint| repeat_trusted(hint, trusted));
+    hints.fold(error.clone().without_hints(), WorkflowError::hint)
+}
+
+/// Adds `--trusted` to each apply that a hint names.
+pub(super) fn repeat_trusted(hint: &str, trusted: &Path) -> String {
     let complete = |part: &str| {
         if part.starts_with("countersign apply ") && !part.contains(" --trusted ") {
             part.to_owned() + &trusted_option(trusted)
@@ -33,9 +39,7 @@ fn repeat_trusted_in_hints(error: &WorkflowError, trusted: &Path) -> WorkflowErr
             part.to_owned()
         }
     };
-    let hints = error.hints().iter();
-    let hints = hints.map(|hint| Vec::from_iter(hint.split('`').map(complete)).join("`"));
-    hints.fold(error.clone().without_hints(), WorkflowError::hint)
+    Vec::from_iter(hint.split('`').map(complete)).join("`")
 }
 
 /// ` --trusted DIR`, to end a command with.

@@ -64,6 +64,11 @@ pub(super) fn run(args: &StatusArgs, session: &mut Session<'_, '_>) -> Result<Co
     let endings = endings.iter().map(|Ending { problem, fix }| {
         format!("Note: {}\n  Next: {fix}\n", sanitize_prose(problem))
     });
+    if let Some(trusted) = &session.options().trusted {
+        for status in &mut found {
+            status.next = super::apply::repeat_trusted(&status.next, trusted);
+        }
+    }
     found.retain(|one| args.state.is_none_or(|wanted| wanted == one.state));
     if session.json() {
         let documents: Vec<Value> = found.iter().map(to_json).collect();

@@ -156,7 +156,8 @@ pub(super) fn retell(item: &mut ChangeItem, plan: &PlanDocument, change: &Change
                 Cause::RootMissing => Verb::Unbuilt,
                 Cause::GuardTooLate | Cause::RootSwitched | Cause::Unbuilt => item.verb,
                 _ if change.after.is_null() => item.verb,
-                Cause::OwnerRecreated
+                Cause::Shared
+                | Cause::OwnerRecreated
                 | Cause::Reinstalled
                 | Cause::ChartRenamed
                 | Cause::OtherCluster => Verb::Recreate,
@@ -187,6 +188,10 @@ fn way_on(cause: Cause, owner: &str, is_flux: bool) -> Option<Line> {
     };
     let (first, then) = match cause {
         Cause::Moved => (guard, "move it; (3) once the new owner has it, take that away again."),
+        Cause::Shared => (
+            guard,
+            "take it from the one owner; (3) once the other has synced, take that away again.",
+        ),
         Cause::Reinstalled => (guard, "rename or move the release."),
         Cause::ChartRenamed => {
             let setting = Span::Command("upgrade.chartNameChangeStrategy: InPlaceUpdate".into());
@@ -231,7 +236,8 @@ pub(super) fn action(story: &Story, verb: Verb, class: Class, objects: &Line) ->
             around("Removes the controller's root directory, so it stops updating ", Vec::new())
         }
         Cause::RootSwitched => around("Deletes ", Vec::new()),
-        Cause::OwnerRecreated
+        Cause::Shared
+        | Cause::OwnerRecreated
         | Cause::GuardTooLate
         | Cause::Reinstalled
         | Cause::ChartRenamed

@@ -17,7 +17,7 @@ use crate::verb::Verb;
 pub(super) fn is_unbuilt(effect: &Effect, change: &Change) -> bool {
     let cause = Cause::of(&change.before).filter(|_| effect.target.is_entry_point());
     cause == Some(Cause::Unbuilt)
-        || (cause == Some(Cause::Moved) && only_seems_moved(effect, change))
+        || (matches!(cause, Some(Cause::Moved | Cause::Shared)) && only_seems_moved(effect, change))
 }
 
 /// Whether another application has the same object, and its owner lacks it because its build is broken.

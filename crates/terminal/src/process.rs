@@ -120,4 +120,15 @@ impl ProcessContext<'_> {
         }
         Ok(())
     }
+
+    /// Like [`Self::catch_signals`], but they still terminate the process while `waits_for_user` is set.
+    ///
+    /// # Errors
+    /// A signal handler cannot be registered.
+    pub fn catch_signals_unless(&self, waits_for_user: &Arc<AtomicBool>) -> std::io::Result<()> {
+        for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
+            signal_hook::flag::register_conditional_default(signal, Arc::clone(waits_for_user))?;
+        }
+        self.catch_signals()
+    }
 }

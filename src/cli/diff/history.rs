@@ -1,5 +1,8 @@
 //! Runs `diff --history`, and prints what it has found.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use countersign_commands::diff::{Checkout, CommitVerdict, History, Rules, judge_history};
 use countersign_commands::session::masker;
 use countersign_core::document::exit_code::Code;
@@ -78,6 +81,8 @@ pub(super) fn run(
     }
     rules.confirm_commands(&checkout, None, &mut session.workflow())?;
     let not_deployed = targets::not_deployed_at(&checkout, &tip, &rules)?;
+    let waits_for_user = Arc::new(AtomicBool::new(false));
+    session.process().catch_signals_unless(&waits_for_user).map_err(WorkflowError::general)?;
     loop {
         let history = judge_history(
             &checkout,
@@ -88,10 +93,16 @@ pub(super) fn run(
             targets::rules_for_change,
             &mut session.workflow(),
         )?;
+        if history.is_interrupted {
+            print(&history, session);
+            return Err(WorkflowError::new(Code::Interrupted, "interrupted"));
+        }
+        waits_for_user.store(true, Ordering::SeqCst);
         if !is_download_wanted(&history.missing_downloads, &history.withheld_downloads, session)? {
             print(&history, session);
             return Ok(Code::Ok);
         }
+        waits_for_user.store(false, Ordering::SeqCst);
         rules.allow_downloads();
     }
 }
@@ -137,7 +148,7 @@ fn headline(history: &History) -> String {
         return format!("{count} of the last {examined} commits change {what}{of_those}");
     };
     format!(
-        "Not understood: {} of the last {examined} commits, whose files no current target renders.\n\
+        "Not understood: {} of the last {examined} commits, whose files no target renders.\n\
          `countersign diff {latest}` shows the latest.\n\n\
          {count} of the others change {what}{of_those}",
         history.not_understood.len()

@@ -84,7 +84,9 @@ pub(super) fn add(
     }
     let moves = unedited_moves(differences);
     retain_targets(&mut old_targets, |target| match entry_point(target) {
-        Some(root) => !is_turned_on(root, &moves, after),
+        Some(root) => {
+            !is_turned_on(root, &moves, after) && !joins_cluster(root, &before.files, &moves, after)
+        }
         None => !is_split_up(target, &after.files),
     });
     drop_moved_entry_points(&mut after.config, &mut old_targets, differences, &moves);
@@ -142,6 +144,27 @@ fn is_turned_on(root: &TargetPath, moves: &[Move<'_>], after: &Side) -> bool {
             && after.discovery.reaches(to, &after.files)
             && after.discovery.unbuilt_entry_point_of(to).is_none()
     })
+}
+
+/// Whether all files of a root move within their environment, to where another root deploys them.
+fn joins_cluster(
+    root: &TargetPath,
+    old_files: &RepositoryFiles,
+    moves: &[Move<'_>],
+    after: &Side,
+) -> bool {
+    let is_own = |path: &str| is_within(path, root.as_str());
+    let moved = Vec::from_iter(moves.iter().filter(|file| is_own(file.from)));
+    let is_deployed = |file: &&Move<'_>| {
+        let has_applications = || {
+            let text = after.files.text(file.to).unwrap_or_default();
+            ["argoproj.io/", "fluxcd.io/"].iter().any(|group| text.contains(group))
+        };
+        after.discovery.reaches(file.to, &after.files) || !has_applications()
+    };
+    moved.len() == old_files.paths().filter(|path| is_own(path)).count()
+        && moved.iter().all(|file| environment_in(file.from) == environment_in(file.to))
+        && moved.iter().all(is_deployed)
 }
 
 fn may_be_deployed(path: &str) -> bool {

@@ -1,6 +1,7 @@
 //! `diff --history`
 
 use super::{assert_prints, commit, committed, run_git, web};
+use crate::support::git::write_script;
 
 #[test]
 fn each_commit_is_judged_and_the_riskiest_comes_first() {
@@ -58,4 +59,24 @@ fn alarms_beyond_the_list_are_counted() {
     }
     let run = shop.run(&["diff", "--history", "24"]).exits(0);
     assert_prints(&run, &["12 50 % had an alarm", "More with an alarm or a denial: 2."]);
+}
+
+#[test]
+fn an_interrupted_history_has_the_commits_so_far() {
+    let shop = committed();
+    for replicas in 3..6 {
+        shop.write("shop/k8s/web.yaml", web(replicas, "1.0"));
+        commit(&shop, "Scale");
+    }
+    // Git sends the signal when it is asked about the first commit, as the parent of the second.
+    let first = shop.text("shop/.git/logs/HEAD").split(' ').nth(1).unwrap().to_owned();
+    let path = std::env::var("PATH").unwrap();
+    let git =
+        format!("case \"$*\" in *{first}*) kill -INT $PPID;; esac\nPATH='{path}' exec git \"$@\"");
+    std::fs::create_dir(shop.path("bin")).unwrap();
+    write_script(&shop.path("bin/git"), &git);
+    shop.exports("PATH", &format!("{}:{path}", shop.path("bin").display()));
+
+    let run = shop.run(&["diff", "--history", "4"]).exits(130);
+    assert_prints(&run, &["2 of the last 2 commits"]);
 }

@@ -286,3 +286,12 @@ fn a_root_that_starts_to_manage_the_entry_point_moves_nothing() {
     let (fixture, db) = (fixture(Renderer::Flux, CLAIM), kustomization("db", ""));
     assert_eq!(fate(&fixture, std::slice::from_ref(&db), "true", &[root, db.clone()]), "untouched");
 }
+
+#[test]
+fn an_object_that_two_applications_deploy_does_not_move_when_one_drops_it() {
+    let mut fixture = fixture(Renderer::Flux, &claim(""));
+    fixture.reads_more = true;
+    fixture.write("web/claim.yaml", &claim(""));
+    let both = [kustomization("db", ""), kustomization("web", "")];
+    assert_eq!(fate(&fixture, &both, REMOVE, &both), "shared");
+}

@@ -291,3 +291,15 @@ stringData:\n  first: CANARY-one\n  second: CANARY-two\n";
     );
     assert!(text.contains("irreversible"), "{text}");
 }
+
+#[test]
+fn an_unchanged_secret_in_a_list_hides_no_edit_under_the_same_key() {
+    let values = "web:\n  version: 1.0.0\n  note: none\n  objects:\n    - apiVersion: v1\n      kind: Secret\n      \
+        metadata: {name: '{{ .name }}'}\n      stringData:\n        word: plain-words\n    - kind: Other\n";
+    let team = without_project(&[("addons/all.yaml", values)]);
+    let text = review(&team, "sed -i 's/1.0.0/1.1.0/; s/none/plain-words/' addons/all.yaml");
+    assert!(text.contains("+  version: 1.1.0") && !text.contains("plain-words"), "{text}");
+
+    let text = review(&team, "sed -i 's/word: plain-words/word: other-words/' addons/all.yaml");
+    assert!(!text.contains("-words"), "{text}");
+}

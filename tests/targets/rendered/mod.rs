@@ -34,6 +34,7 @@ mod review_rules;
 mod reached_clusters;
 mod repaired_builds;
 mod said_once;
+mod successors;
 mod true_words;
 mod undeployed_files;
 mod warnings;

@@ -26,6 +26,7 @@ mod release;
 mod removal_claims;
 mod removed_plans;
 mod rules;
+mod kept_secrets;
 mod source_change;
 mod source_secrets;
 mod sources;

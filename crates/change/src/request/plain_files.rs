@@ -352,7 +352,8 @@ pub(super) fn ensure_content_change(
         (Some(kind @ (EntryKind::Symlink | EntryKind::Submodule)), _) => {
             refuse(format!("was {}", kind.description()))
         }
-        (Some(EntryKind::File) | None, Some(EntryKind::Executable)) => {
+        (None, Some(EntryKind::Executable)) => refuse("is a new executable file".to_owned()),
+        (Some(EntryKind::File), Some(EntryKind::Executable)) => {
             refuse("becomes executable".to_owned())
         }
         (Some(EntryKind::Executable), Some(EntryKind::File)) => {

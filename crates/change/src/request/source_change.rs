@@ -1,6 +1,6 @@
 //! Makes the signed edit of a changed path. The verifier tells whether signed edits give the change.
 
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use countersign_core::document::source_edit::{SourceContent, SourceEdit, SourceKind};
@@ -9,12 +9,11 @@ use countersign_manifest::{Limits, read};
 use countersign_plan::source_diff::{self, SourceText};
 use countersign_verify::path_change::{PathChange, Version};
 
+use super::kept_secrets;
 use super::source_secrets::{CIPHERTEXT_START, Secrecy, is_secret_as_a_whole, shorten_ciphertext};
 
 /// The search for an edited duplicate key reads a file once for each.
 const MAX_DUPLICATES: usize = 20;
-const SEPARATOR: &str = "---\n";
-const KEPT_SECRET: &str = "(hidden part, unchanged)\n";
 
 /// How the edits of one change are written.
 #[derive(Debug, Default)]
@@ -37,26 +36,6 @@ impl Deref for SourceChange {
     fn deref(&self) -> &PathChange {
         &self.versions
     }
-}
-
-/// Cuts YAML into its separators and documents. A file of values, which is no object, is also cut before
-/// each key at its top level.
-fn parts_of(text: &str) -> Vec<&str> {
-    let has_objects =
-        text.lines().any(|line| line.trim_start_matches(['"', '\'']).starts_with("kind"));
-    let (mut parts, mut start, mut end) = (Vec::new(), 0, 0);
-    let mut follows_separator = false;
-    for line in text.split_inclusive('\n') {
-        let is_key = !has_objects && line.starts_with(|c: char| c.is_ascii_alphanumeric());
-        if (is_key || follows_separator || line == SEPARATOR) && end > start {
-            parts.extend(text.get(start..end));
-            start = end;
-        }
-        follows_separator = line == SEPARATOR;
-        end += line.len();
-    }
-    parts.extend(text.get(start..));
-    parts
 }
 
 impl SourceChange {
@@ -119,29 +98,33 @@ impl SourceChange {
     /// their file. No plan can hold the result.
     #[must_use]
     pub fn without_kept_secrets(self) -> Self {
-        let texts = self.texts().filter(|_| is_manifest_name(&self.path));
-        let Some([before, after]) = texts else { return self };
-        let [old, new] = [before, after].map(parts_of);
-        let [old_secrets, new_secrets] = [&old, &new].map(|parts| {
-            Vec::from_iter(parts.iter().copied().filter(|part| is_secret_as_a_whole(part)))
+        self.without_parts(kept_secrets::secret_documents)
+            .or_else(|| self.without_parts(kept_secrets::secret_items))
+            .unwrap_or(self)
+    }
+
+    /// `None` unless both sides have the same such parts, and copies of their values can be hidden.
+    fn without_parts(&self, find: fn(&str) -> Vec<Range<usize>>) -> Option<Self> {
+        let [before, after] = self.texts().filter(|_| is_manifest_name(&self.path))?;
+        let (old, new) = (find(before), find(after));
+        let [old_secrets, new_secrets] = [(before, &old), (after, &new)].map(|(text, parts)| {
+            Vec::from_iter(parts.iter().filter_map(|part| text.get(part.clone())))
         });
         if old_secrets.is_empty() || old_secrets != new_secrets {
-            return self;
+            return None;
         }
-        let Some(secrecy) = self.style.secrecy.with_values_of(&old_secrets) else { return self };
-        let hide = |version: &Option<Version>, parts: &[&str]| {
-            let shown = parts
-                .iter()
-                .map(|part| if is_secret_as_a_whole(part) { KEPT_SECRET } else { part });
-            Some(Version { kind: version.as_ref()?.kind, bytes: String::from_iter(shown).into() })
+        let secrecy = self.style.secrecy.with_values_of(&old_secrets)?;
+        let hide = |version: &Option<Version>, text: &str, parts: &[Range<usize>]| {
+            let bytes = kept_secrets::hide(text, parts).into();
+            Some(Version { kind: version.as_ref()?.kind, bytes })
         };
         let versions = PathChange {
             path: self.path.clone(),
-            before: hide(&self.before, &old),
-            after: hide(&self.after, &new),
+            before: hide(&self.before, before, &old),
+            after: hide(&self.after, after, &new),
         };
         let style = EditStyle { secrecy, has_places: self.style.has_places };
-        Self { versions: Arc::new(versions), style: Arc::new(style) }
+        Some(Self { versions: Arc::new(versions), style: Arc::new(style) })
     }
 
     /// The change with a short digest in place of each value that SOPS has encrypted. Its diff then tells

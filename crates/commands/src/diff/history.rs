@@ -31,10 +31,12 @@ pub struct History {
     pub examined: usize,
     /// Those that change something that is deployed, newest first.
     pub commits: Vec<CommitVerdict>,
-    /// The others that change a file which may have been deployed, and which no current target reads.
+    /// The others that change a file which may have been deployed, and which no target reads.
     pub not_understood: Vec<ObjectId>,
     /// Whether the clone is shallow, and ends before as many commits as were asked for.
     pub is_cut_short: bool,
+    /// Whether a signal has ended the walk early.
+    pub is_interrupted: bool,
     /// Where the charts and bases come from that were needed and not downloaded.
     pub missing_downloads: BTreeSet<String>,
     /// All that a consent would download from, also for the applications that do not change.
@@ -170,6 +172,22 @@ pub fn judge_history(
     // A line for each build of each commit would hide the progress.
     let mut silent = Session::silent(&session.shared_context());
     let mut comparer = TreeComparer::new(checkout.tree(), rules, &silent)?;
+    let judge = |step, range: &Range, comparer: &mut TreeComparer<'_>, silent: &mut Session<'_>| {
+        let diff = compare(comparer, range, not_deployed, silent)?;
+        let verdict = CommitVerdict::new(step, &diff, &terms, rules, &masker);
+        // The targets of the tip may not fit an old commit. A search for each would be too slow.
+        let is_doubtful = verdict.is_alarm() || (diff.is_empty() && diff.has_unknown_effect());
+        if is_doubtful
+            && !rules.is_project()
+            && let Some(own) = rediscover(checkout, range, rules, silent)
+            && own.config().environments != rules.config().environments
+        {
+            let mut comparer = TreeComparer::new(checkout.tree(), &own, silent)?;
+            let diff = compare(&mut comparer, range, not_deployed, silent)?;
+            return Ok((CommitVerdict::new(verdict.step, &diff, &terms, &own, &masker), diff));
+        }
+        Ok::<_, WorkflowError>((verdict, diff))
+    };
     let (total, mut history) = (steps.len(), History::default());
     for (done, step) in steps.into_iter().enumerate() {
         if done % COMMITS_PER_REPORT == 0 {
@@ -182,18 +200,13 @@ pub fn judge_history(
             history.is_cut_short = true;
             break;
         };
-        let mut diff = compare(&mut comparer, &range, not_deployed, &mut silent)?;
-        let mut verdict = CommitVerdict::new(step, &diff, &terms, rules, &masker);
-        // The targets of the tip may not fit an old commit. A search for each would be too slow.
-        if verdict.is_alarm()
-            && !rules.is_project()
-            && let Some(own) = rediscover(checkout, &range, rules, &mut silent)
-            && own.config().environments != rules.config().environments
-        {
-            let mut comparer = TreeComparer::new(checkout.tree(), &own, &silent)?;
-            diff = compare(&mut comparer, &range, not_deployed, &mut silent)?;
-            verdict = CommitVerdict::new(verdict.step, &diff, &terms, &own, &masker);
+        let judged = judge(step, &range, &mut comparer, &mut silent);
+        // A renderer that the signal has ended would pass for a broken build.
+        if session.is_interrupted() {
+            history.is_interrupted = true;
+            break;
         }
+        let (verdict, mut diff) = judged?;
         history.examined += 1;
         history.missing_downloads.append(&mut diff.missing_downloads);
         history.withheld_downloads.append(&mut diff.withheld_downloads);

@@ -112,6 +112,8 @@ impl Listed {
 pub enum Cause {
     /// It leaves an owner that prunes, for another one.
     Moved,
+    /// It leaves an owner that prunes, and another one has deployed it too.
+    Shared,
     /// Its owner may be deleted and created again.
     OwnerRecreated,
     /// Its release gets another name or namespace.
@@ -131,8 +133,9 @@ pub enum Cause {
 }
 
 impl Cause {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Moved,
+        Self::Shared,
         Self::OwnerRecreated,
         Self::Reinstalled,
         Self::ChartRenamed,
@@ -147,6 +150,7 @@ impl Cause {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Moved => "moved",
+            Self::Shared => "shared",
             Self::OwnerRecreated => "owner-recreated",
             Self::Reinstalled => "reinstalled",
             Self::ChartRenamed => "chart-renamed",
@@ -182,6 +186,9 @@ impl Cause {
     pub fn says(self) -> &'static str {
         match self {
             Self::Moved => "the old owner may delete it before the new one takes it over",
+            Self::Shared => {
+                "one of its owners drops it, and may delete it before the other creates it again"
+            }
             Self::OwnerRecreated => "that owner may be deleted and created again",
             Self::Reinstalled => "Flux uninstalls a release that gets another name or namespace",
             Self::ChartRenamed => "Flux uninstalls a release whose chart gets another name",

@@ -2,6 +2,7 @@
 
 pub mod builds;
 mod charts;
+mod foreign_values;
 pub mod names;
 pub mod repository;
 pub(crate) mod test_suites;

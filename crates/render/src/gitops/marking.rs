@@ -37,6 +37,8 @@ pub(super) struct Marker<'t, 'd> {
     pairs_generations: bool,
     /// Before edition 2, the hook of a release has no mark.
     marks_hooks: bool,
+    /// Before edition 2, an object moves if one of its several owners drops it.
+    marks_shared: bool,
 }
 
 /// Renames the annotations of a manifest that would pass for marks.
@@ -145,6 +147,7 @@ impl<'t, 'd> Marker<'t, 'd> {
             marks_edits,
             pairs_generations: setup.reads_more,
             marks_hooks: setup.reads_more,
+            marks_shared: setup.reads_more,
         }
     }
 
@@ -265,11 +268,18 @@ impl<'t, 'd> Marker<'t, 'd> {
             return Ok(());
         }
         let object = read(file)?;
+        let was_shared = self.marks_shared
+            && new_owners
+                .iter()
+                .all(|new| owners.iter().any(|old| old.application.id() == new.application.id()));
         let mut deleting =
             owners.iter().filter(|owner| !is_kept_definition(file.is_chart_crd, owner));
         let risk = deleting.find_map(|owner| match still_has(owner) {
             true => self.transition.recreation_risk(&object, owner),
-            false => self.transition.move_risk(&object, owner),
+            false => self.transition.move_risk(&object, owner).map(|moved| match was_shared {
+                true => Risk { cause: Cause::Shared, ..moved },
+                false => moved,
+            }),
         });
         if risk.is_none() && !marks_edit {
             return Ok(());

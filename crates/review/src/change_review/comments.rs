@@ -43,7 +43,7 @@ pub(super) struct Comment {
 }
 
 /// Whether `#` begins a comment in a file. In Markdown it begins a heading, and in CSS a selector.
-fn has_hash_comments(path: &str) -> bool {
+pub(super) fn has_hash_comments(path: &str) -> bool {
     const OTHERS: [&str; 9] = ["md", "markdown", "txt", "rst", "html", "css", "js", "json", "xml"];
     let extension = path.rsplit_once('.').map_or("", |(_, extension)| extension);
     !OTHERS.iter().any(|other| other.eq_ignore_ascii_case(extension))
@@ -207,11 +207,13 @@ fn place_of(code: &str) -> Option<String> {
     let code = code.trim_start_matches("- ").trim_end_matches(':');
     let key = code.split(": ").next().filter(|key| !matches!(*key, "" | "---" | "apiVersion"))?;
     let is_readable = |place: &&str| place.len() <= MAX_PLACE_BYTES && !place.contains("(hidden");
-    [code, key].into_iter().find(is_readable).map(str::to_owned)
+    let place = [code, key].into_iter().find(is_readable)?;
+    Some(Vec::from_iter(place.split_whitespace()).join(" "))
 }
 
 pub(super) fn comment_in(line: &str) -> Option<&str> {
-    let comment = line.strip_prefix(without_comment(line))?;
+    let comment =
+        line.strip_prefix(without_comment(line)).filter(|rest| !rest.starts_with("#!/"))?;
     // A diff has the carriage return of CRLF escaped.
     Some(comment.trim_start_matches('#').trim_end_matches("\\u{d}").trim())
         .filter(|text| !text.is_empty())
@@ -243,12 +245,7 @@ pub(super) fn comment_notes(comments: Vec<(Vec<Comment>, &String)>, detail: Deta
             if lines.is_empty() {
                 continue;
             }
-            let lead = match (is_existing, paths.iter().all(|path| has_hash_comments(path))) {
-                (true, true) => "Existing comment",
-                (true, false) => "Existing text",
-                (false, true) => "Comment",
-                (false, false) => "Text",
-            };
+            let lead = if is_existing { "Existing comment" } else { "Comment" };
             let mut line = vec![Span::text(lead)];
             if position == 0 {
                 line.push(Span::text(" in "));

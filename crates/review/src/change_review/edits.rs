@@ -15,7 +15,8 @@ use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 
 use super::comments::{
-    added_comments, comment_in, comment_notes, existing_comments, removes_directive,
+    added_comments, comment_in, comment_notes, existing_comments, has_hash_comments,
+    removes_directive,
 };
 use super::object::{ObjectChange, Part};
 use super::row_values::{MatchedLines, RowValues};
@@ -364,7 +365,10 @@ pub(super) fn unexplained<'e>(
                 Reading::NoEffect | Reading::OnlyText => false,
             };
             let loses_directive = edit.content.is_none() && removes_directive(hunk);
-            are_explained.push(is_explained && !loses_directive);
+            // What looks like a comment is content in such a file.
+            let has_further_text =
+                !has_hash_comments(&edit.path) && !added_comments(hunk, &values).is_empty();
+            are_explained.push(is_explained && !loses_directive && !has_further_text);
         }
         moved_lines::show_both_ends(&hunks, &mut are_explained);
         moved_lines::show_lost_places(&hunks, &mut are_explained);
@@ -380,7 +384,7 @@ pub(super) fn unexplained<'e>(
         }
         let mut of_file = added_comments(&explained, &values);
         // Not in a comment or a log: an old remark may have a secret that no rule finds.
-        if context.masker.is_none() {
+        if context.masker.is_none() && has_hash_comments(&edit.path) {
             of_file.extend(existing_comments(&explained));
         }
         comments.push((of_file, &edit.path));

@@ -35,6 +35,7 @@ mod releases;
 mod renames;
 mod repeated_texts;
 mod repeated_values;
+mod replaced_words;
 mod row_values;
 mod rows;
 mod text;

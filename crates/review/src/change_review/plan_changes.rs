@@ -80,7 +80,8 @@ impl<'p> PlanChanges<'p> {
             Some(_) => items.iter().map(|item| describer.describe(item)).collect(),
             None => parallel::map(&items, |item| describer.describe(item)),
         };
-        let mut objects = renames::pair(objects.into_iter().flatten().collect(), &describer);
+        let mut objects =
+            renames::pair(objects.into_iter().flatten().collect(), page.plan, &describer);
         unread::drop_repeated_uninstalls(&mut objects);
         if uncompared > 0 {
             unread::fold_bodies(&mut objects);

@@ -1,8 +1,9 @@
 //! Pairs a deletion and a creation that are nearly equal into a rename, and the two generations of a
 //! generated ConfigMap or Secret into an update.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
 use std::sync::Arc;
 
@@ -10,6 +11,7 @@ use countersign_core::collect::CollectMap as _;
 use countersign_core::document::ids::{IdParts, Pointer, ResourceId};
 use countersign_manifest::document::effect::{Change, Class, Step};
 use countersign_manifest::document::json::walk_with_pointers;
+use countersign_manifest::document::plan::PlanDocument;
 use countersign_manifest::image::Image;
 use countersign_plan::built::secrets::kept_keys;
 use countersign_risk::objects::class::{generated_stem, is_in_newer_group};
@@ -18,6 +20,7 @@ use serde_json::Value;
 
 use super::describer::Describer;
 use super::object::{Mark, ObjectChange, Part};
+use super::replaced_words;
 use crate::Detail;
 use crate::built::is_application;
 use crate::field_change::FieldView;
@@ -55,7 +58,11 @@ pub(super) fn changed_part<'n>(old: &'n str, new: &'n str) -> (&'n str, &'n str)
 }
 
 /// Replaces each such pair with one change, in the place of the deletion.
-pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec<ObjectChange> {
+pub(super) fn pair(
+    objects: Vec<ObjectChange>,
+    plan: &PlanDocument,
+    describer: &Describer<'_>,
+) -> Vec<ObjectChange> {
     let with_mark = |mark| {
         let candidates = objects.iter().enumerate().filter(move |(_, object)| {
             object.description.mark == mark && object.story.is_none() && !object.description.is_file
@@ -68,6 +75,9 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
     let compares_all = deleted.len() * created.len() <= MAX_COMPARISONS;
     let generations: BTreeMap<_, _> =
         created.iter().filter_map(|new| Some((family(&new.1.id)?, new))).collect_map();
+
+    let replaced = LazyCell::new(|| replaced_words::in_sources(plan));
+    let has_choice = deleted.len() > 1 || created.len() > 1;
 
     let mut candidates = Vec::new();
     for (old_position, old, old_values) in &deleted {
@@ -90,20 +100,21 @@ pub(super) fn pair(objects: Vec<ObjectChange>, describer: &Describer<'_>) -> Vec
                 && (renaming.has_unrelated_names()
                     || renaming.has_other_subject(old_values, new_values));
             if similarity >= MIN_SIMILARITY && !is_unrelated {
-                let keeps_namespace = old.id.namespace == new.id.namespace;
-                let rank =
-                    Rank { similarity, keeps_namespace, common_words: renaming.common_words() };
+                let rank = Rank {
+                    similarity,
+                    keeps_namespace: old.id.namespace == new.id.namespace,
+                    common_words: renaming.common_words(),
+                    is_edited_in_place: has_choice
+                        && replaced.contains(&(old.id.name.clone(), new.id.name.clone())),
+                };
                 candidates.push((Reverse(rank), *old_position, *new_position));
             }
         }
     }
-    candidates.sort_unstable();
-    drop_guessed_moves(&mut candidates);
 
     let mut slots: Vec<Option<ObjectChange>> = objects.into_iter().map(Some).collect();
-    for (_, old_position, new_position) in candidates {
+    for (old_position, new_position) in clear_matches(candidates) {
         if let Ok([Some(old), new_slot]) = slots.get_disjoint_mut([old_position, new_position])
-            && old.description.mark == Mark::Delete
             && let Some(new) = new_slot.take()
         {
             merge(old, new, describer);
@@ -125,26 +136,30 @@ struct Rank {
     similarity: usize,
     keeps_namespace: bool,
     common_words: usize,
+    /// Whether the author has replaced the one name by the other.
+    is_edited_in_place: bool,
 }
 
-/// Each namespace may have its own copy of an object. If several fit equally well, nothing says which has moved
-/// where. A candidate has the positions of the deletion and of the creation.
-fn drop_guessed_moves(candidates: &mut Vec<(Reverse<Rank>, usize, usize)>) {
-    let mut partners = BTreeMap::<_, usize>::new();
-    for &(rank, old, new) in candidates.iter() {
-        for position in [old, new] {
-            *partners.entry((rank, position)).or_default() += 1;
+/// Takes the best pairs first. A candidate has the positions of the deletion and of the creation.
+///
+/// If several partners fit an object equally well, nothing says which is its successor. Then it gets none, and
+/// takes no worse one instead.
+fn clear_matches(mut candidates: Vec<(Reverse<Rank>, usize, usize)>) -> Vec<(usize, usize)> {
+    candidates.sort_unstable();
+    let mut decided = BTreeSet::new();
+    let mut matches = Vec::new();
+    for equals in candidates.chunk_by(|one, next| one.0 == next.0) {
+        let mut pairs = Vec::from_iter(equals.iter().map(|&(_, old, new)| (old, new)));
+        pairs.retain(|(old, new)| !decided.contains(old) && !decided.contains(new));
+        let mut partners = BTreeMap::<usize, usize>::new();
+        for position in pairs.iter().flat_map(|&(old, new)| [old, new]) {
+            *partners.entry(position).or_default() += 1;
         }
+        let has_one = |position: &usize| partners.get(position) == Some(&1);
+        matches.extend(pairs.into_iter().filter(|(old, new)| has_one(old) && has_one(new)));
+        decided.extend(partners.into_keys());
     }
-    // An object with such a tie does not take a worse partner instead.
-    let mut best_ties = BTreeMap::new();
-    for ((rank, position), _) in partners.into_iter().filter(|(_, count)| *count > 1) {
-        best_ties.entry(position).or_insert(rank.0);
-    }
-    candidates.retain(|&(Reverse(rank), old, new)| {
-        let is_best_choice = |position| best_ties.get(&position).is_none_or(|tie| rank > *tie);
-        rank.keeps_namespace || (is_best_choice(old) && is_best_choice(new))
-    });
+    matches
 }
 
 /// What the generations of a generated ConfigMap or Secret have in common.
@@ -279,6 +294,14 @@ fn merge(old: &mut ObjectChange, new: ObjectChange, describer: &Describer<'_>) {
         };
         let names = comma_list(&keys, Detail::Folded, |key| Span::name(key));
         parts.push(Part::Note([vec![Span::text(start)], names].concat()));
+    }
+    let has_namespace = |side: &Value| side.pointer("/metadata/namespace").is_some();
+    if old.id.namespace != new.id.namespace
+        && has_namespace(&old.change.before) != has_namespace(&old.change.after)
+    {
+        let note =
+            "One side names no namespace. If it is applied in that of the other, nothing moves.";
+        parts.push(Part::Note(vec![Span::text(note)]));
     }
     if parts.is_empty() && omitted.is_empty() {
         let is_move = old.id.name == new.id.name && old.id.namespace != new.id.namespace;

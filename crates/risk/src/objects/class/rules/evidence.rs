@@ -42,6 +42,7 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
             | Evidence::NamesUnused
             | Evidence::PortsUnused
             | Evidence::KeysRenamed
+            | Evidence::OtherPodsServe
     );
     // These are also found for changes that raised no alarm.
     let averts_alarm =
@@ -189,6 +190,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
         // The rules for roles and bindings ask for it.
         Evidence::AlreadyHeld => &[],
         Evidence::MonitorGone => &["service.deleted"],
+        Evidence::OtherPodsServe => &["workload.deleted"],
         Evidence::ParallelRoute => &["ingress.delete"],
         Evidence::NamesUnused => &["cert-manager.name-removed"],
         // The rule for ports asks for it, because its other findings stand.
@@ -224,6 +226,7 @@ fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
                 | Evidence::ParallelRoute
                 | Evidence::NamesUnused
                 | Evidence::KeysRenamed
+                | Evidence::OtherPodsServe
         )
     {
         DISRUPTIVE
@@ -268,6 +271,9 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
         }
         Evidence::KeysRenamed => {
             format!("{witness} gets the same values under other variables at its next start")
+        }
+        Evidence::OtherPodsServe => {
+            format!("its pods stop, and {witness} gets their requests; whether it has room for them was not examined")
         }
         Evidence::TargetGone => format!("{witness} is deleted with it"),
         Evidence::KeysUnread => {

@@ -18,6 +18,7 @@ mod own_roles;
 mod parallel_routes;
 mod restrictions;
 mod service_users;
+mod spare_workloads;
 mod unnamed;
 pub(super) mod unread_keys;
 
@@ -103,10 +104,12 @@ pub(crate) enum Evidence {
     PortsUnused,
     /// The keys that a Secret loses get other names, and its readers take all keys as variables.
     KeysRenamed,
+    /// The Services of a deleted Deployment keep another one, which runs the same programs.
+    OtherPodsServe,
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 32] = [
+    const NAMES: [(Self, &'static str); 33] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
@@ -139,6 +142,7 @@ impl Evidence {
         (Self::NamesUnused, "names-unused"),
         (Self::PortsUnused, "ports-unused"),
         (Self::KeysRenamed, "keys-renamed"),
+        (Self::OtherPodsServe, "other-pods-serve"),
     ];
 
     /// The evidence in an edge of the type [`edge_types::EVIDENCE`].
@@ -174,6 +178,7 @@ pub(super) fn collect(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge> 
         edges.extend(generated_policies::evidence(graph, change));
         edges.extend(parallel_routes::evidence(graph, change));
         edges.extend(lost_targets::evidence(graph, change));
+        edges.extend(spare_workloads::evidence(graph, change));
         edges.extend(guards::of_pods(graph, change));
         if !change.before.is_null() && !change.after.is_null() {
             edges.extend(guards::of_routes(graph, change));

@@ -1,0 +1,97 @@
+//! Evidence that a deleted Deployment was one of several behind its Services, as a canary is.
+
+use countersign_manifest::document::effect::Edge;
+use countersign_manifest::document::json::walk;
+use countersign_manifest::image::Image;
+use serde_json::{Value, json};
+
+use super::Evidence;
+use crate::objects::assessment::ChangeView;
+use crate::objects::facts::graph::{Graph, Node};
+use crate::objects::facts::required_lists;
+use crate::objects::label_selector;
+use crate::objects::object_fields::{declared_pods, labels, list, members, number, text};
+
+const ISTIO: &str = "networking.istio.io";
+
+pub(super) fn evidence(graph: &Graph<'_>, deleted: &ChangeView<'_>) -> Option<Edge> {
+    if deleted.id.group != "apps" || deleted.id.kind != "Deployment" || !deleted.after.is_null() {
+        return None;
+    }
+    let volumes = list(deleted.before, "/spec/template/spec/volumes");
+    if volumes.iter().any(|volume| volume.get("persistentVolumeClaim").is_some()) {
+        return None;
+    }
+    let namespace = deleted.id.namespace.as_str();
+    graph.request(|lists| required_lists::add_kind(lists, ("", "Service"), namespace));
+    let services = Vec::from_iter(graph.in_namespace(namespace).filter(|node| {
+        node.id.group.is_empty()
+            && node.id.kind == "Service"
+            && node.before.is_some_and(|service| selects(service, "/spec/selector", deleted.before))
+    }));
+    if services.is_empty() {
+        return None;
+    }
+    graph.request(|lists| required_lists::workloads(lists, namespace));
+    let takes_over = |other: &&Node<'_>| {
+        let (Some(before), Some(after)) = (other.before, other.after) else { return false };
+        let is_served = |service: &&Node<'_>| {
+            service.after.is_some_and(|service| selects(service, "/spec/selector", after))
+        };
+        other.id.kind == "Deployment"
+            && [before, after].iter().all(|side| declared_pods(other.id, side) > 0)
+            && programs(after) == programs(deleted.before)
+            && services.iter().all(is_served)
+            && !has_own_route(graph, &services, deleted.before, after)
+    };
+    let other = graph.in_namespace(namespace).find(takes_over)?;
+    Some(Evidence::OtherPodsServe.edge(&deleted.id, other.id))
+}
+
+/// Whether the labels in a field of `object` select the pods of a Deployment.
+fn selects(object: &Value, field: &str, deployment: &Value) -> bool {
+    let selector = json!({"matchLabels": object.pointer(field)});
+    let pods = deployment.pointer("/spec/template").and_then(labels);
+    members(object, field).next().is_some() && label_selector::matches(&selector, pods)
+}
+
+/// What the containers run. A worker may share the labels and the image of a server, but not its command.
+fn programs(deployment: &Value) -> Vec<(&str, [Option<&Value>; 3])> {
+    let containers = list(deployment, "/spec/template/spec/containers").iter();
+    Vec::from_iter(containers.map(|container| {
+        let program = Image::parse(text(container, "/image")).program();
+        (program, ["command", "args", "ports"].map(|field| container.get(field)))
+    }))
+}
+
+/// Whether Istio still sends requests to a subset that has the `deleted` pods and not the `other` ones.
+fn has_own_route(
+    graph: &Graph<'_>,
+    services: &[&Node<'_>],
+    deleted: &Value,
+    other: &Value,
+) -> bool {
+    let kept = |kind: &'static str| {
+        graph.request(|lists| required_lists::add_kind(lists, (ISTIO, kind), ""));
+        graph.of_kind(ISTIO, kind).filter_map(|(_, node)| node.after)
+    };
+    // `web.shop.svc.cluster.local` stands for `web`.
+    let is_service = |host: &str| {
+        let name = host.split('.').next().unwrap_or_default();
+        name == "*" || services.iter().any(|service| service.id.name == name)
+    };
+    let gets_requests = |subset: &Value| {
+        kept("VirtualService").flat_map(walk).any(|route| {
+            text(route, "/destination/subset") == text(subset, "/name")
+                && is_service(text(route, "/destination/host"))
+                && number(route, "/weight") != Some(0)
+        })
+    };
+    kept("DestinationRule").filter(|rule| is_service(text(rule, "/spec/host"))).any(|rule| {
+        list(rule, "/spec/subsets").iter().any(|subset| {
+            selects(subset, "/labels", deleted)
+                && !selects(subset, "/labels", other)
+                && gets_requests(subset)
+        })
+    })
+}

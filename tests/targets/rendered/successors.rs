@@ -1,0 +1,119 @@
+//! What takes the place of a deleted object or input is named only on evidence.
+
+use super::diff::without_project;
+use super::nothing_invented::{CHART, SIZE, application, review};
+
+fn deployment(name: &str, track: &str, container: &str) -> String {
+    format!(
+        "---\napiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: {name}\n  namespace: shop\nspec:\n  \
+         selector: {{matchLabels: {{app: web, track: {track}}}}}\n  template:\n    metadata: {{labels: {{app: web, track: {track}}}}}\n    \
+         spec: {{containers: [{{name: main, {container}}}]}}\n"
+    )
+}
+
+fn service(selector: &str) -> String {
+    format!(
+        "apiVersion: v1\nkind: Service\nmetadata: {{name: web, namespace: shop}}\nspec: {{selector: {{{selector}}}, ports: [{{port: 80}}]}}\n"
+    )
+}
+
+fn mesh_routes(weight: u32) -> String {
+    format!(
+        "---\napiVersion: networking.istio.io/v1\nkind: DestinationRule\nmetadata: {{name: web, namespace: shop}}\n\
+         spec: {{host: web, subsets: [{{name: next, labels: {{track: canary}}}}]}}\n\
+         ---\napiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {{name: web, namespace: mesh}}\n\
+         spec: {{hosts: [shop.example], http: [{{route: [{{destination: {{host: web.shop.svc.cluster.local, subset: next}}, weight: {weight}}}]}}]}}\n"
+    )
+}
+
+#[test]
+fn a_deleted_canary_is_no_outage_if_other_pods_get_its_requests() {
+    let (all, next) = (service("app: web"), "image: 'web:2'");
+    for (others, canary, is_alarm) in [
+        (all.clone(), next, false),
+        (all.clone() + &mesh_routes(0), next, false),
+        (all.clone() + &mesh_routes(10), next, true),
+        (all.clone() + &mesh_routes(10).replace("web", "cart"), next, false),
+        (all.clone(), "image: 'web:2', args: [work]", true),
+        (all.clone(), "image: 'cache:2'", true),
+        (service("track: canary"), next, true),
+        (service("track: stable"), next, true),
+    ] {
+        let team = without_project(&[
+            ("app/stable.yaml", &deployment("web", "stable", "image: 'web:1'")),
+            ("app/canary.yaml", &deployment("web-canary", "canary", canary)),
+            ("app/others.yaml", &others),
+        ]);
+        let text = review(&team, "rm app/canary.yaml");
+        assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{others}\n{text}");
+    }
+}
+
+#[test]
+fn equal_objects_are_paired_as_the_author_has_renamed_them() {
+    let agents = ["one", "two"].map(|name| deployment(name, "stable", "image: 'web:1'")).concat();
+    let team = without_project(&[("app/agents.yaml", &agents)]);
+    let text =
+        review(&team, "sed -i 's/name: one/name: zinc/; s/name: two/name: iron/' app/agents.yaml");
+    assert!(text.contains("shop/one -> zinc") && text.contains("shop/two -> iron"), "{text}");
+
+    let text = review(&team, "mv app/agents.yaml app/metals.yaml");
+    assert!(text.contains("- Deployment shop/one") && !text.contains("shop/one ->"), "{text}");
+}
+
+#[test]
+fn an_application_that_drops_a_values_file_is_an_alarm_only_without_other_values() {
+    let source = "chart: web, targetRevision: 1.0.0, helm: {valueFiles: [all.yaml, once.yaml]}";
+    for (dropped, is_alarm) in [(", once.yaml", false), ("all.yaml, once.yaml", true)] {
+        let team = without_project(&[("root/app.yaml", &application(source))]);
+        let text = review(&team, &format!("sed -i 's/{dropped}//' root/app.yaml"));
+        assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
+        assert!(text.contains("loses the values of a file"), "{text}");
+    }
+}
+
+#[test]
+fn values_beside_a_chart_are_no_deployment_of_it_if_it_cannot_read_them() {
+    for (expression, is_read) in [
+        (".Values.size", false),
+        (".Values.watch", true),
+        ("get .Values \"watch\"", true),
+        ("toJson .Values", true),
+    ] {
+        let team = without_project(&[
+            ("web/Chart.yaml", CHART),
+            ("web/values.yaml", "size: small\ncolor: red\n"),
+            ("web/operator-values.yaml", "url: a\nwatch: all\n"),
+            ("web/templates/size.yaml", &SIZE.replace(".Values.size", expression)),
+        ]);
+        let text = review(&team, "sed -i s/all/none/ web/operator-values.yaml");
+        assert_eq!(text.contains("1 to change"), is_read, "{text}");
+        assert!(
+            is_read || (text.contains("+watch: none") && !text.contains("misspelled")),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn an_object_that_loses_its_namespace_is_said_to_depend_on_where_it_is_applied() {
+    let team = without_project(&[("app/web.yaml", &deployment("web", "stable", "image: 'web:1'"))]);
+    let text = review(&team, "sed -i /namespace:/d app/web.yaml");
+    assert!(text.contains("One side names no namespace"), "{text}");
+}
+
+#[test]
+fn a_directory_of_applications_that_moves_below_a_root_deletes_nothing() {
+    let root = application("path: argocd/apps").replace("name: app", "name: root");
+    let other = application("path: other").replace("name: app", "name: other");
+    let team = without_project(&[
+        ("roots/root.yaml", &root),
+        ("argocd/apps/other.yaml", &other),
+        ("loose/app.yaml", &application("path: app")),
+        ("other/web.yaml", &deployment("other", "stable", "image: 'web:1'")),
+        ("app/web.yaml", &deployment("web", "stable", "image: 'web:1'")),
+    ]);
+    let text = review(&team, "git mv loose/app.yaml argocd/apps");
+    assert!(text.contains("Moved: loose/app.yaml") && !text.contains("to destroy"), "{text}");
+    assert!(!text.contains("stays in the cluster"), "{text}");
+}
