@@ -156,13 +156,11 @@ fn joins_cluster(
     let is_own = |path: &str| is_within(path, root.as_str());
     let moved = Vec::from_iter(moves.iter().filter(|file| is_own(file.from)));
     let is_deployed = |file: &&Move<'_>| {
-        let has_applications = || {
-            let text = after.files.text(file.to).unwrap_or_default();
-            ["argoproj.io/", "fluxcd.io/"].iter().any(|group| text.contains(group))
-        };
-        after.discovery.reaches(file.to, &after.files) || !has_applications()
+        after.discovery.reaches(file.to, &after.files) || !after.files.is_manifest(file.to)
     };
-    moved.len() == old_files.paths().filter(|path| is_own(path)).count()
+    // `clusters/east` is a cluster of its own, whatever happens to its files.
+    !is_variant_folder(split(split(root.as_str()).0).1)
+        && moved.len() == old_files.paths().filter(|path| is_own(path)).count()
         && moved.iter().all(|file| environment_in(file.from) == environment_in(file.to))
         && moved.iter().all(is_deployed)
 }

@@ -303,3 +303,17 @@ fn an_unchanged_secret_in_a_list_hides_no_edit_under_the_same_key() {
     let text = review(&team, "sed -i 's/word: plain-words/word: other-words/' addons/all.yaml");
     assert!(!text.contains("-words"), "{text}");
 }
+
+#[test]
+fn a_secret_in_a_list_hides_its_file_if_its_end_or_its_heirs_are_not_known() {
+    let start = "web:\n  objects:\n    - &base\n      apiVersion: v1\n      kind: Secret\n      \
+        metadata: {name: '{{ .name }}'}\n      stringData:\n        word: plain-words\n";
+    for rest in [
+        "{{- if .Values.more }}\n        other: marmalade\n{{- end }}\n",
+        "    - <<: *base\n      stringData: {word: marmalade}\n",
+    ] {
+        let team = without_project(&[("addons/all.yaml", &format!("{start}{rest}"))]);
+        let text = review(&team, "sed -i s/marmalade/honeycomb/ addons/all.yaml");
+        assert!(!text.contains("marmalade") && !text.contains("honeycomb"), "{text}");
+    }
+}

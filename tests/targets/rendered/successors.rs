@@ -1,13 +1,13 @@
-//! What takes the place of a deleted object or input is named only on evidence.
+//! What takes the place of a deleted object is named only on evidence.
 
 use super::diff::without_project;
-use super::nothing_invented::{CHART, SIZE, application, review};
+use super::nothing_invented::{application, review};
 
 fn deployment(name: &str, track: &str, container: &str) -> String {
     format!(
         "---\napiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: {name}\n  namespace: shop\nspec:\n  \
          selector: {{matchLabels: {{app: web, track: {track}}}}}\n  template:\n    metadata: {{labels: {{app: web, track: {track}}}}}\n    \
-         spec: {{containers: [{{name: main, {container}}}]}}\n"
+         spec: {{containers: [{{name: main, ports: [{{containerPort: 80}}], {container}}}]}}\n"
     )
 }
 
@@ -35,7 +35,7 @@ fn a_deleted_canary_is_no_outage_if_other_pods_get_its_requests() {
         (all.clone() + &mesh_routes(10), next, true),
         (all.clone() + &mesh_routes(10).replace("web", "cart"), next, false),
         (all.clone(), "image: 'web:2', args: [work]", true),
-        (all.clone(), "image: 'cache:2'", true),
+        (all.clone(), "image: 'other/web:2'", true),
         (service("track: canary"), next, true),
         (service("track: stable"), next, true),
     ] {
@@ -50,6 +50,18 @@ fn a_deleted_canary_is_no_outage_if_other_pods_get_its_requests() {
 }
 
 #[test]
+fn a_canary_does_not_take_the_place_of_a_larger_deployment() {
+    let stable = deployment("web", "stable", "image: 'web:1'");
+    let team = without_project(&[
+        ("app/stable.yaml", &stable.replace("spec:\n", "spec:\n  replicas: 30\n")),
+        ("app/canary.yaml", &deployment("web-canary", "canary", "image: 'web:2'")),
+        ("app/service.yaml", &service("app: web")),
+    ]);
+    let text = review(&team, "rm app/stable.yaml");
+    assert!(text.starts_with("OUTAGE"), "{text}");
+}
+
+#[test]
 fn equal_objects_are_paired_as_the_author_has_renamed_them() {
     let agents = ["one", "two"].map(|name| deployment(name, "stable", "image: 'web:1'")).concat();
     let team = without_project(&[("app/agents.yaml", &agents)]);
@@ -59,40 +71,6 @@ fn equal_objects_are_paired_as_the_author_has_renamed_them() {
 
     let text = review(&team, "mv app/agents.yaml app/metals.yaml");
     assert!(text.contains("- Deployment shop/one") && !text.contains("shop/one ->"), "{text}");
-}
-
-#[test]
-fn an_application_that_drops_a_values_file_is_an_alarm_only_without_other_values() {
-    let source = "chart: web, targetRevision: 1.0.0, helm: {valueFiles: [all.yaml, once.yaml]}";
-    for (dropped, is_alarm) in [(", once.yaml", false), ("all.yaml, once.yaml", true)] {
-        let team = without_project(&[("root/app.yaml", &application(source))]);
-        let text = review(&team, &format!("sed -i 's/{dropped}//' root/app.yaml"));
-        assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
-        assert!(text.contains("loses the values of a file"), "{text}");
-    }
-}
-
-#[test]
-fn values_beside_a_chart_are_no_deployment_of_it_if_it_cannot_read_them() {
-    for (expression, is_read) in [
-        (".Values.size", false),
-        (".Values.watch", true),
-        ("get .Values \"watch\"", true),
-        ("toJson .Values", true),
-    ] {
-        let team = without_project(&[
-            ("web/Chart.yaml", CHART),
-            ("web/values.yaml", "size: small\ncolor: red\n"),
-            ("web/operator-values.yaml", "url: a\nwatch: all\n"),
-            ("web/templates/size.yaml", &SIZE.replace(".Values.size", expression)),
-        ]);
-        let text = review(&team, "sed -i s/all/none/ web/operator-values.yaml");
-        assert_eq!(text.contains("1 to change"), is_read, "{text}");
-        assert!(
-            is_read || (text.contains("+watch: none") && !text.contains("misspelled")),
-            "{text}"
-        );
-    }
 }
 
 #[test]
@@ -116,4 +94,21 @@ fn a_directory_of_applications_that_moves_below_a_root_deletes_nothing() {
     let text = review(&team, "git mv loose/app.yaml argocd/apps");
     assert!(text.contains("Moved: loose/app.yaml") && !text.contains("to destroy"), "{text}");
     assert!(!text.contains("stays in the cluster"), "{text}");
+}
+
+#[test]
+fn an_application_that_moves_to_another_cluster_is_deleted_in_its_own() {
+    let finalizer = "namespace: argocd, finalizers: [resources-finalizer.argocd.argoproj.io]";
+    let other = application("path: other").replace("name: app", "name: other");
+    let team = without_project(&[
+        (
+            "clusters/east/app.yaml",
+            &application("path: app").replace("namespace: argocd", finalizer),
+        ),
+        ("clusters/west/other.yaml", &other),
+        ("other/web.yaml", &deployment("other", "stable", "image: 'web:1'")),
+        ("app/web.yaml", &deployment("web", "stable", "image: 'web:1'")),
+    ]);
+    let text = review(&team, "git mv clusters/east/app.yaml other");
+    assert!(text.contains("- Deployment shop/web"), "{text}");
 }

@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use countersign_manifest::{Limits, read};
+
 use super::source_secrets::is_secret_as_a_whole;
 
 const SEPARATOR: &str = "---\n";
@@ -27,26 +29,37 @@ pub(super) fn secret_documents(text: &str) -> Vec<Range<usize>> {
     parts
 }
 
+/// An item of a list whose end is not known yet.
+struct OpenItem {
+    dash_column: usize,
+    start: usize,
+    is_secret: bool,
+}
+
 /// The items of lists that are Secrets, as in the `extraObjects` of a chart.
 pub(super) fn secret_items(text: &str) -> Vec<Range<usize>> {
-    // The items around the current line: the column of the dash, the start, and whether it is a Secret.
-    let mut open: Vec<(usize, usize, bool)> = Vec::new();
+    // Only in YAML does the indentation tell where an item ends, and another item may inherit a kind.
+    if text.contains("<<") || read::documents(text, &Limits::default()).is_err() {
+        return Vec::new();
+    }
+    let mut open: Vec<OpenItem> = Vec::new();
     let (mut items, mut end) = (Vec::new(), 0);
     for line in text.split_inclusive('\n').chain([SEPARATOR]) {
         let content = line.trim_start_matches(' ');
         let column = line.len() - content.len();
         if !content.trim().is_empty() && !content.starts_with('#') {
-            while let Some((_, start, is_secret)) = open.pop_if(|(dash, ..)| *dash >= column) {
-                items.extend(is_secret.then_some(start..end));
+            while let Some(item) = open.pop_if(|item| item.dash_column >= column) {
+                items.extend(item.is_secret.then_some(item.start..end));
             }
-            let in_item = content.strip_prefix("- ");
-            let is_inside_secret = open.last().is_some_and(|(.., is_secret)| *is_secret);
-            if in_item.is_some() && !is_inside_secret {
-                open.push((column, end, false));
+            let behind_dash = content.strip_prefix("- ");
+            if behind_dash.is_some() && !open.last().is_some_and(|item| item.is_secret) {
+                open.push(OpenItem { dash_column: column, start: end, is_secret: false });
             }
-            if let Some((dash, _, is_secret)) = open.last_mut() {
-                let is_own_key = column == *dash + if in_item.is_some() { 0 } else { 2 };
-                *is_secret |= is_own_key && in_item.unwrap_or(content).trim_end() == "kind: Secret";
+            if let Some(item) = open.last_mut() {
+                let is_own_key =
+                    column == item.dash_column + if behind_dash.is_some() { 0 } else { 2 };
+                item.is_secret |=
+                    is_own_key && behind_dash.unwrap_or(content).trim_end() == "kind: Secret";
             }
         }
         end += line.len();

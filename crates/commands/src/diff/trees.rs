@@ -326,7 +326,10 @@ fn unplanned_files(changes: &ChangeSet, texts: &[TextChange], diff: &Diff) -> Ve
         for edit in &draft.plan.document().proposal.sources {
             // A plan has only the digests of a file with a Secret, and no row has its other edits.
             let is_withheld = matches!(edit.content, SourceContent::Digests { .. })
-                && diff.paths.get(&edit.path) == Some(&ReadState::PartlyRead);
+                && matches!(
+                    diff.paths.get(&edit.path),
+                    Some(ReadState::PartlyRead | ReadState::NotUnderstood)
+                );
             if is_withheld {
                 withheld.insert(&edit.path);
             } else {

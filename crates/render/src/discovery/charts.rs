@@ -12,7 +12,6 @@ use countersign_project::environment_names::environment_of_variant;
 use serde_json::Value;
 
 use super::builds::Build;
-use super::foreign_values::is_for_other_chart;
 use super::names::label;
 use super::repository::{RepositoryFiles, ancestors};
 use crate::gitops::source_prefix;
@@ -73,7 +72,7 @@ pub(super) fn find_charts(
         let own_files: Vec<&str> = files.paths().filter(|path| is_within(path, folder)).collect();
         let mut reads = BTreeSet::from([(*folder).to_owned()]);
         reads.extend(local_dependencies(folder, metadata));
-        let sets = value_sets(folder, metadata, &own_files, files);
+        let sets = value_sets(folder, &own_files, files);
         // Another chart includes this one, and no values of its own say that it is deployed alone.
         if dependencies.contains(*folder) && sets.iter().all(Option::is_none) {
             continue;
@@ -121,18 +120,13 @@ fn remote_sources(metadata: &Value, own_files: &[&str]) -> BTreeSet<String> {
 /// The values files beside a chart, each of which is a deployment; `None` for its defaults alone.
 fn value_sets(
     folder: &str,
-    metadata: &Value,
     own_files: &[&str],
     files: &RepositoryFiles,
 ) -> Vec<Option<ValuesFile>> {
     let mut sets = Vec::new();
     for path in own_files {
         let below = path.get(folder.len()..).unwrap_or_default().trim_start_matches('/');
-        let variant = values_variant(below).filter(|variant| {
-            environment_of_variant(variant).is_some()
-                || !is_for_other_chart(path, folder, metadata, files)
-        });
-        if let Some((variant, path)) = variant.zip(files.in_project(path)) {
+        if let Some((variant, path)) = values_variant(below).zip(files.in_project(path)) {
             sets.push(Some(ValuesFile { path: path.to_owned(), variant: variant.to_owned() }));
         }
     }

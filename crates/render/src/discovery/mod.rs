@@ -2,7 +2,6 @@
 
 pub mod builds;
 mod charts;
-mod foreign_values;
 pub mod names;
 pub mod repository;
 pub(crate) mod test_suites;

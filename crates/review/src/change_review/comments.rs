@@ -212,8 +212,9 @@ fn place_of(code: &str) -> Option<String> {
 }
 
 pub(super) fn comment_in(line: &str) -> Option<&str> {
-    let comment =
-        line.strip_prefix(without_comment(line)).filter(|rest| !rest.starts_with("#!/"))?;
+    let comment = line
+        .strip_prefix(without_comment(line))
+        .filter(|_| !line.trim_start().starts_with("#!/"))?;
     // A diff has the carriage return of CRLF escaped.
     Some(comment.trim_start_matches('#').trim_end_matches("\\u{d}").trim())
         .filter(|text| !text.is_empty())

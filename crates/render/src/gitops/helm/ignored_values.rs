@@ -46,7 +46,7 @@ impl IgnoredValues {
         }
         if let Some(values) = name_values(self.without_effect, "each") {
             messages.push(format!(
-                "{values} changes nothing that the chart renders; it is misspelled, wrongly indented or needless"
+                "{values} changes nothing that the chart renders; it is misspelled, wrongly indented, needless or for another chart"
             ));
         }
         if let Some(first) = self.untried.first() {

@@ -273,7 +273,7 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
             format!("{witness} gets the same values under other variables at its next start")
         }
         Evidence::OtherPodsServe => {
-            format!("its pods stop, and {witness} gets their requests; whether it has room for them was not examined")
+            format!("its pods stop, and its Services keep {witness}; whether that can take all requests was not examined")
         }
         Evidence::TargetGone => format!("{witness} is deleted with it"),
         Evidence::KeysUnread => {

@@ -23,7 +23,7 @@ struct Exception {
     says: &'static str,
 }
 
-const EXCEPTIONS: [Exception; 28] = [
+const EXCEPTIONS: [Exception; 27] = [
     Exception {
         rule: "argo.files-excluded",
         applies: |before, after| {
@@ -69,17 +69,8 @@ const EXCEPTIONS: [Exception; 28] = [
     },
     Exception {
         rule: "argo.values-file-removed",
-        applies: |before, after| {
-            keeps_value_inputs(before, after, count_value_inputs)
-                || keeps_values_files(before, after)
-        },
+        applies: |before, after| moves_values(before, after) || keeps_values_files(before, after),
         says: "takes values from another place",
-    },
-    // That equals emptying the file, whose effect only the chart can tell.
-    Exception {
-        rule: "argo.values-file-removed",
-        applies: |before, after| keeps_value_inputs(before, after, |_| 1),
-        says: "loses the values of a file, and keeps others",
     },
     Exception {
         rule: "cert-manager.solver-removed",
@@ -317,15 +308,15 @@ fn only_includes_everything(before: &Value, after: &Value) -> bool {
     })
 }
 
-/// Whether each source keeps its chart, and gets values from the number of places that is `needed` for its old form.
-fn keeps_value_inputs(before: &Value, after: &Value, needed: fn(&Value) -> usize) -> bool {
+/// Whether each source keeps its chart, and gets values from as many places as before.
+fn moves_values(before: &Value, after: &Value) -> bool {
     fn chart(source: &Value) -> [&str; 3] {
         ["/chart", "/path", "/helm/releaseName"].map(|at| text(source, at))
     }
     sources(before).filter(|old| count_value_inputs(old) > 0).all(|old| {
         let successors = sources(after).filter(|new| chart(new) == chart(old));
         let fewest = successors.map(count_value_inputs).min();
-        fewest.is_some_and(|count| count >= needed(old))
+        fewest.is_some_and(|count| count >= count_value_inputs(old))
     })
 }
 

@@ -18,6 +18,11 @@ pub(super) fn evidence(graph: &Graph<'_>, deleted: &ChangeView<'_>) -> Option<Ed
     if deleted.id.group != "apps" || deleted.id.kind != "Deployment" || !deleted.after.is_null() {
         return None;
     }
+    // Without a port, nothing shows that the pods are there to serve requests.
+    let containers = list(deleted.before, "/spec/template/spec/containers");
+    if containers.iter().all(|container| list(container, "/ports").is_empty()) {
+        return None;
+    }
     let volumes = list(deleted.before, "/spec/template/spec/volumes");
     if volumes.iter().any(|volume| volume.get("persistentVolumeClaim").is_some()) {
         return None;
@@ -33,13 +38,14 @@ pub(super) fn evidence(graph: &Graph<'_>, deleted: &ChangeView<'_>) -> Option<Ed
         return None;
     }
     graph.request(|lists| required_lists::workloads(lists, namespace));
+    let pods = declared_pods(&deleted.id, deleted.before);
     let takes_over = |other: &&Node<'_>| {
         let (Some(before), Some(after)) = (other.before, other.after) else { return false };
         let is_served = |service: &&Node<'_>| {
             service.after.is_some_and(|service| selects(service, "/spec/selector", after))
         };
         other.id.kind == "Deployment"
-            && [before, after].iter().all(|side| declared_pods(other.id, side) > 0)
+            && [before, after].iter().all(|side| declared_pods(other.id, side) >= pods)
             && programs(after) == programs(deleted.before)
             && services.iter().all(is_served)
             && !has_own_route(graph, &services, deleted.before, after)
@@ -59,8 +65,8 @@ fn selects(object: &Value, field: &str, deployment: &Value) -> bool {
 fn programs(deployment: &Value) -> Vec<(&str, [Option<&Value>; 3])> {
     let containers = list(deployment, "/spec/template/spec/containers").iter();
     Vec::from_iter(containers.map(|container| {
-        let program = Image::parse(text(container, "/image")).program();
-        (program, ["command", "args", "ports"].map(|field| container.get(field)))
+        let repository = Image::parse(text(container, "/image")).name;
+        (repository, ["command", "args", "ports"].map(|field| container.get(field)))
     }))
 }
 
