@@ -95,7 +95,8 @@ pub(super) fn run(
         )?;
         if history.is_interrupted {
             print(&history, session);
-            return Err(WorkflowError::new(Code::Interrupted, "interrupted"));
+            session.warn("Interrupted, so earlier commits were not examined.");
+            return Ok(Code::Interrupted);
         }
         waits_for_user.store(true, Ordering::SeqCst);
         if !is_download_wanted(&history.missing_downloads, &history.withheld_downloads, session)? {

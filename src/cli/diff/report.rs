@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use countersign_change::request::ReadState;
 use countersign_commands::diff::{Diff, Draft, Rules};
 use countersign_commands::session::masker;
-use countersign_manifest::document::build_gap::BuildGap;
+use countersign_manifest::document::build_gap::{BuildGap, doubt_dependencies};
 use countersign_project::custody::masked::Masker;
 use countersign_project::environment_names::{is_environment_name, is_variant_folder};
 use countersign_review::escape::code_span;
@@ -289,7 +289,7 @@ impl Report<'_> {
             for (lead, notes) in
                 ["Not rendered", "May not apply"].into_iter().zip(self.notes_by_cause())
             {
-                let lines = merge_notes(&notes).into_iter();
+                let lines = merge_notes(&notes).into_iter().map(|line| doubt_dependencies(&line));
                 gaps.extend(lines.map(|details| Gap { lead, details, advice: "" }));
             }
         }

@@ -79,4 +79,8 @@ fn an_interrupted_history_has_the_commits_so_far() {
 
     let run = shop.run(&["diff", "--history", "4"]).exits(130);
     assert_prints(&run, &["2 of the last 2 commits"]);
+    assert_eq!(
+        shop.run(&["diff", "--history", "4", "-o", "json"]).exits(130).json()["examined"],
+        2
+    );
 }

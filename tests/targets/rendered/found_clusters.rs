@@ -233,3 +233,24 @@ stringData: {name: homestead, server: 'https://kubernetes.default.svc'}\n";
     let text = review(&team, edit);
     assert!(text.contains("DATA-LOSS"), "{text}");
 }
+
+#[test]
+fn a_catalog_from_which_a_cluster_picks_is_no_cluster_itself() {
+    let sync = |name: &str, path: &str| {
+        format!(
+            "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization\nmetadata: {{name: {name}, namespace: flux-system}}\n\
+             spec: {{path: {path}, prune: true, interval: 1m, sourceRef: {{kind: GitRepository, name: flux-system}}}}\n"
+        )
+    };
+    let team = without_project(&[
+        ("clusters/home/kustomization.yaml", "resources: [../../apps/a.yaml, ../../apps/b.yaml]\n"),
+        ("apps/a.yaml", &sync("a", "parts/a")),
+        ("apps/b.yaml", &sync("b", "parts/b")),
+        ("apps/unused.yaml", &sync("unused", "parts/unused")),
+        ("parts/a/a.yaml", &config_map("a")),
+        ("parts/b/b.yaml", &config_map("b")),
+        ("parts/unused/c.yaml", &config_map("c")),
+    ]);
+    let text = review(&team, "rm parts/a/a.yaml; cp parts/unused/c.yaml parts/a");
+    assert!(text.contains("1 to destroy") && !text.contains("apps"), "{text}");
+}

@@ -1,6 +1,6 @@
 //! A restriction is an alarm only if something shows who suffers. It keeps its class either way.
 
-use super::diff::{with_programs, without_project};
+use super::diff::{CLAIM, with_programs, without_project};
 use super::nothing_invented::{WEB, review};
 
 fn network_policy(spec: &str) -> String {
@@ -169,5 +169,26 @@ fn an_account_may_be_renamed_together_with_a_user_that_has_its_old_name() {
         let team = without_project(&[("app/vault.yaml", both)]);
         let text = review(&team, &format!("sed -i '/{lines}/s/login/reader/' app/vault.yaml"));
         assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
+    }
+}
+
+#[test]
+fn a_higher_quota_removes_no_guard() {
+    let quota = "apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: all, namespace: shop}\n\
+        spec: {hard: {pods: '24', secrets: '9'}}\n";
+    for (edit, is_alarm) in [("s/24/26/", false), ("s/24/26/; s/, secrets: .9.//", true)] {
+        let team = without_project(&[("app/quota.yaml", quota)]);
+        let text = review(&team, &format!("sed -i '{edit}' app/quota.yaml"));
+        assert_eq!(text.starts_with("GUARD-REMOVED"), is_alarm, "{text}");
+    }
+}
+
+#[test]
+fn a_deleted_namespace_surely_loses_data_only_with_a_claim() {
+    let namespace = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shop}\n";
+    for (content, start) in [(WEB, "DATA-LOSS (possible)"), (CLAIM, "DATA-LOSS:")] {
+        let team = without_project(&[("app/namespace.yaml", namespace), ("app/in.yaml", content)]);
+        let text = review(&team, "rm app/namespace.yaml");
+        assert!(text.starts_with(start), "{text}");
     }
 }

@@ -176,8 +176,17 @@ pub fn explain_reason(reason: &str) -> String {
             "two different applications have this name".to_owned()
         }
         // One of the two may be in an application that does not build.
-        None => cause_first(reason).replace(" is deployed twice, ", " is defined twice, "),
+        None => doubt_dependencies(&cause_first(reason))
+            .replace(" is deployed twice, ", " is defined twice, "),
     }
+}
+
+/// A plan blames the missing dependencies of a chart that fails. Its own templates may be at fault just as well.
+pub fn doubt_dependencies(message: &str) -> String {
+    message.replace(
+        "does not render without its dependencies",
+        "does not render; it has an error, or needs its dependencies",
+    )
 }
 
 /// Kustomize tells of each directory on its way, and of the cause last. This keeps only the last directory.

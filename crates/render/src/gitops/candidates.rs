@@ -87,6 +87,10 @@ impl Engine {
             marks.extend(chart.filter(|_| !is_stray));
             let is_in_plain_folder = !is_stray && tree.kustomization(split(file).0).is_none();
             if marks.is_empty() && is_in_plain_folder {
+                let is_of_flux = self.setup.reads_more && controller == Renderer::Flux;
+                if is_of_flux && is_catalog(split(file).0, &included, &declarations) {
+                    continue;
+                }
                 let is_of_argo_cd = self.setup.reads_more && controller == Renderer::Argocd;
                 match lister_of_neighbors(file, &reads, &declarations).filter(|_| is_of_argo_cd) {
                     None => marks.push(file.clone()),
@@ -199,6 +203,19 @@ fn lister_of_neighbors<'t>(
     let is_neighbor = |path: &String| split(path).0 == directory && declarations.contains_key(path);
     let mut above = reads.iter().filter(|(own, _)| is_within(file, split(own).0));
     above.find(|(_, paths)| paths.iter().any(is_neighbor)).map(|(own, _)| *own)
+}
+
+/// Whether kustomizations pick several applications of a folder one by one. Those that none picks are not in
+/// use. The folder of a cluster may lend its files to another, and is no catalog.
+fn is_catalog(
+    folder: &str,
+    included: &BTreeSet<&String>,
+    declarations: &BTreeMap<&String, Renderer>,
+) -> bool {
+    let own = declarations.keys().filter(|path| split(path).0 == folder);
+    !folder.contains("cluster")
+        && environment_in(folder).is_none()
+        && own.filter(|path| included.contains(**path)).count() > 1
 }
 
 fn has_commented_out(kustomization: &str, file: &str, tree: &Tree) -> bool {

@@ -153,7 +153,7 @@ fn still_failing_release(node: &Node, before: &Inputs) -> Option<PlanWarning> {
         cause: PlanWarningCause::RefusedValues,
         subject: node.application.id(),
         message: format!(
-            "{}, with or without the change; correct the values or the chart",
+            "{}, with or without the change; `helm template` names the cause, which may be a value that Git lacks",
             gap.reason
         ),
     })

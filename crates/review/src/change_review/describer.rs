@@ -84,6 +84,10 @@ impl<'d> Describer<'d> {
         description.risk.is_only_possible |= item.class >= Class::Outage
             && worst.clone().any(|reason| reason.certainty == Certainty::Possible)
             && worst.all(|reason| reason.certainty != Certainty::Certain);
+        if item.id.kind == "Namespace" && item.class == Class::DataLoss {
+            description.risk.is_only_possible = item.certainty != Certainty::Certain
+                && item.cascade.iter().all(|id| id.kind != "PersistentVolumeClaim");
+        }
         // Git has the old ciphertext, and a new key can be removed again.
         let can_be_undone = change.before.pointer("/sops/mac").is_some()
             || compared.is_some_and(|secret| secrets::only_gains_keys(secret, original));

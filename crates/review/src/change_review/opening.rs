@@ -114,11 +114,13 @@ pub(super) fn danger(
         (Some(word @ ("DATA-LOSS" | "OUTAGE")), _) if is_doubtful_edit(object) => {
             (format!("{word} (possible)"), worst)
         }
-        // A deletion is certain, even where its loss is not. But a Secret may hold only what Git has.
+        // A deletion is certain, even where its loss is not. But a Secret may hold only what Git has, and a
+        // namespace no data.
         (Some(word @ "DATA-LOSS"), _)
             if risk.is_only_possible
                 && (object.story == Some(Story::UnknownEffect)
-                    || object.change.resource.is_secret()) =>
+                    || object.change.resource.is_secret()
+                    || object.id.kind == "Namespace") =>
         {
             (format!("{word} (possible)"), worst)
         }

@@ -78,6 +78,8 @@ fn compare_limits(before: &Value, after: &Value) -> Option<Ordering> {
 struct LimitChanges {
     tighter: Option<String>,
     looser: Option<String>,
+    /// Whether a limit goes, or is not known to stay one.
+    loses_limit: bool,
 }
 
 impl LimitChanges {
@@ -92,6 +94,7 @@ impl LimitChanges {
             },
             [old, _] => (old.is_none(), old.is_some()),
         };
+        self.loses_limit |= is_looser && (is_tighter || sides.contains(&None));
         let values = cause::change(sides).unwrap_or_else(|| "changed".to_owned());
         let change = format!("{}: {values}", quote::name(name));
         self.tighter = self.tighter.take().or(is_tighter.then(|| change.clone()));
@@ -103,7 +106,13 @@ impl LimitChanges {
             out.add(OUTAGE, POSSIBLE, rule, format!("{says} ({change})"));
         }
         if let Some(change) = self.looser {
-            out.loosens(rule, format!("lets pods use more ({change})"));
+            let says = format!("lets pods use more ({change})");
+            if self.loses_limit {
+                out.loosens(rule, says);
+            } else {
+                out.add(MUTATING, CERTAIN, rule, says);
+                out.leave_to_people();
+            }
         }
     }
 }
