@@ -307,12 +307,12 @@ fn quotas_scalers_priorities_and_nodes() {
         "80 raised",
         &live().update(name, "/spec/hard/requests.memory", json!("1500Mi")),
         "M!",
-        "guard-removed",
+        ".",
     );
     let small = shop().with(json!({"apiVersion": "v1", "kind": "ResourceQuota",
         "metadata": {"name": "q", "namespace": "shop"}, "spec": {"hard": {"cpu": "500000u"}}}));
     let raised = small.update(name, "/spec/hard/cpu", json!("4000000u"));
-    table.row("80 raised in millionths", &raised, "M!", "guard-removed");
+    table.row("80 raised in millionths", &raised, "M!", ".");
     table.row("80 delete", &live().delete(name), "M!", "guard-removed");
     table.row("80 create", &shop().create(quota.clone()), "O~", ".");
     let scaler = "autoscaling/HorizontalPodAutoscaler/shop/worker";

@@ -49,7 +49,7 @@ fn b7_cluster() {
         vec![
             (Create, "O~", "."),
             (Set("/spec/limits/0/max/cpu", json!("500m")), "O~", "."),
-            (Set("/spec/limits/0/max/cpu", json!("1500m")), "M!", "guard-removed"),
+            (Set("/spec/limits/0/max/cpu", json!("1500m")), "M!", "."),
             (Set("/spec/limits/0/min/cpu", json!("200m")), "O~", "."),
             (Set("/spec/limits/0/default", json!({"cpu": "1"})), "M!", "."),
             (Delete, "M!", "guard-removed"),
