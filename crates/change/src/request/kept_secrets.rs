@@ -7,6 +7,7 @@ use countersign_manifest::{Limits, read};
 use super::source_secrets::is_secret_as_a_whole;
 
 const SEPARATOR: &str = "---\n";
+const KIND_LINE: &str = "kind: Secret";
 const PLACEHOLDER: &str = "(hidden part, unchanged)\n";
 
 /// The documents that have a Secret. In a file of values, which is no object, the keys at the top level.
@@ -38,6 +39,10 @@ struct OpenItem {
 
 /// The items of lists that are Secrets, as in the `extraObjects` of a chart.
 pub(super) fn secret_items(text: &str) -> Vec<Range<usize>> {
+    // Most files have none, and need not be parsed.
+    if !text.contains(KIND_LINE) {
+        return Vec::new();
+    }
     // Only in YAML does the indentation tell where an item ends, and another item may inherit a kind.
     if text.contains("<<") || read::documents(text, &Limits::default()).is_err() {
         return Vec::new();
@@ -59,7 +64,7 @@ pub(super) fn secret_items(text: &str) -> Vec<Range<usize>> {
                 let is_own_key =
                     column == item.dash_column + if behind_dash.is_some() { 0 } else { 2 };
                 item.is_secret |=
-                    is_own_key && behind_dash.unwrap_or(content).trim_end() == "kind: Secret";
+                    is_own_key && behind_dash.unwrap_or(content).trim_end() == KIND_LINE;
             }
         }
         end += line.len();

@@ -33,12 +33,9 @@ pub(super) struct Marker<'t, 'd> {
     fully_known: BTreeSet<String>,
     /// Without `sign-sources`, an edited application is not marked, as in the plans that exist.
     marks_edits: bool,
-    /// Before edition 2, an old generation of a ConfigMap that is not pruned is a record.
-    pairs_generations: bool,
-    /// Before edition 2, the hook of a release has no mark.
-    marks_hooks: bool,
-    /// Before edition 2, an object moves if one of its several owners drops it.
-    marks_shared: bool,
+    /// Before edition 2, an old generation of a ConfigMap that is not pruned is a record, the hook of a
+    /// release has no mark, and an object moves if one of its several owners drops it.
+    reads_more: bool,
 }
 
 /// Renames the annotations of a manifest that would pass for marks.
@@ -145,9 +142,7 @@ impl<'t, 'd> Marker<'t, 'd> {
             recreated,
             fully_known,
             marks_edits,
-            pairs_generations: setup.reads_more,
-            marks_hooks: setup.reads_more,
-            marks_shared: setup.reads_more,
+            reads_more: setup.reads_more,
         }
     }
 
@@ -158,7 +153,7 @@ impl<'t, 'd> Marker<'t, 'd> {
 
     pub(super) fn mark(&self, old: &mut Layout<'d>, new: &mut Layout<'d>) -> Built<()> {
         let superseded =
-            if self.pairs_generations { unused_generations(old, new) } else { BTreeSet::new() };
+            if self.reads_more { unused_generations(old, new) } else { BTreeSet::new() };
         for (path, (file, owners)) in old.iter_mut().filter(|(_, (file, _))| !file.is_record()) {
             match new.get_mut(path) {
                 Some((new_file, new_owners)) => {
@@ -239,7 +234,7 @@ impl<'t, 'd> Marker<'t, 'd> {
 
     /// The HelmRelease that runs an object as a hook. A Kustomization would prune it like any other.
     fn release_of_hook(&self, object: &Value, owners: &[&Node]) -> Option<String> {
-        let is_hook = self.marks_hooks
+        let is_hook = self.reads_more
             && !object.annotation("helm.sh/hook").is_empty()
             && owners.iter().all(|owner| owner.application.kind == Kind::HelmRelease);
         owners.first().filter(|_| is_hook).map(|owner| owner.application.id())
@@ -268,19 +263,21 @@ impl<'t, 'd> Marker<'t, 'd> {
             return Ok(());
         }
         let object = read(file)?;
-        let was_shared = self.marks_shared
-            && new_owners
-                .iter()
-                .all(|new| owners.iter().any(|old| old.application.id() == new.application.id()));
         let mut deleting =
             owners.iter().filter(|owner| !is_kept_definition(file.is_chart_crd, owner));
-        let risk = deleting.find_map(|owner| match still_has(owner) {
+        let mut risk = deleting.find_map(|owner| match still_has(owner) {
             true => self.transition.recreation_risk(&object, owner),
-            false => self.transition.move_risk(&object, owner).map(|moved| match was_shared {
-                true => Risk { cause: Cause::Shared, ..moved },
-                false => moved,
-            }),
+            false => self.transition.move_risk(&object, owner),
         });
+        let was_owner =
+            |new: &&Node| owners.iter().any(|old| old.application.id() == new.application.id());
+        if let Some(risk) = &mut risk
+            && risk.cause == Cause::Moved
+            && self.reads_more
+            && new_owners.iter().all(was_owner)
+        {
+            risk.cause = Cause::Shared;
+        }
         if risk.is_none() && !marks_edit {
             return Ok(());
         }

@@ -367,8 +367,8 @@ pub(super) fn unexplained<'e>(
             let loses_directive = edit.content.is_none() && removes_directive(hunk);
             // What looks like a comment is content in such a file.
             let has_further_text =
-                !has_hash_comments(&edit.path) && !added_comments(hunk, &values).is_empty();
-            are_explained.push(is_explained && !loses_directive && !has_further_text);
+                || !has_hash_comments(&edit.path) && !added_comments(hunk, &values).is_empty();
+            are_explained.push(is_explained && !loses_directive && !has_further_text());
         }
         moved_lines::show_both_ends(&hunks, &mut are_explained);
         moved_lines::show_lost_places(&hunks, &mut are_explained);

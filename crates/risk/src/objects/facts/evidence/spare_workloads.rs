@@ -3,14 +3,14 @@
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::walk;
 use countersign_manifest::image::Image;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::Evidence;
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node};
 use crate::objects::facts::required_lists;
-use crate::objects::label_selector;
-use crate::objects::object_fields::{declared_pods, labels, list, members, number, text};
+use crate::objects::label_selector::map_matches;
+use crate::objects::object_fields::{declared_pods, labels, list, number, text};
 
 const ISTIO: &str = "networking.istio.io";
 
@@ -56,9 +56,8 @@ pub(super) fn evidence(graph: &Graph<'_>, deleted: &ChangeView<'_>) -> Option<Ed
 
 /// Whether the labels in a field of `object` select the pods of a Deployment.
 fn selects(object: &Value, field: &str, deployment: &Value) -> bool {
-    let selector = json!({"matchLabels": object.pointer(field)});
     let pods = deployment.pointer("/spec/template").and_then(labels);
-    members(object, field).next().is_some() && label_selector::matches(&selector, pods)
+    object.pointer(field).is_some_and(|selector| map_matches(selector, pods))
 }
 
 /// What the containers run. A worker may share the labels and the image of a server, but not its command.
