@@ -17,12 +17,21 @@ fn service(selector: &str) -> String {
     )
 }
 
+const STABLE_ROUTE: &str = "{destination: {host: web, subset: now}, weight: 90}, ";
+
+fn policy(selector: &str) -> String {
+    format!(
+        "---\napiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {{name: web, namespace: shop}}\n\
+         spec: {{podSelector: {{matchLabels: {{{selector}}}}}, ingress: [{{from: [{{podSelector: {{}}}}]}}]}}\n"
+    )
+}
+
 fn mesh_routes(weight: u32) -> String {
     format!(
         "---\napiVersion: networking.istio.io/v1\nkind: DestinationRule\nmetadata: {{name: web, namespace: shop}}\n\
          spec: {{host: web, subsets: [{{name: next, labels: {{track: canary}}}}]}}\n\
          ---\napiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {{name: web, namespace: mesh}}\n\
-         spec: {{hosts: [shop.example], http: [{{route: [{{destination: {{host: web.shop.svc.cluster.local, subset: next}}, weight: {weight}}}]}}]}}\n"
+         spec: {{hosts: [shop.example], http: [{{route: [{STABLE_ROUTE}{{destination: {{host: web.shop.svc.cluster.local, subset: next}}, weight: {weight}}}]}}]}}\n"
     )
 }
 
@@ -32,9 +41,13 @@ fn a_deleted_canary_is_no_outage_if_other_pods_get_its_requests() {
     for (others, canary, is_alarm) in [
         (all.clone(), next, false),
         (all.clone() + &mesh_routes(0), next, false),
+        (all.clone() + &mesh_routes(0).replace(STABLE_ROUTE, ""), next, true),
         (all.clone() + &mesh_routes(10), next, true),
         (all.clone() + &mesh_routes(10).replace("web", "cart"), next, false),
         (all.clone(), "image: 'web:2', args: [work]", true),
+        (all.clone(), "image: 'web:2', env: [{name: ROLE, value: worker}]", true),
+        (all.clone() + &policy("app: web"), next, false),
+        (all.clone() + &policy("track: stable"), next, true),
         (all.clone(), "image: 'other/web:2'", true),
         (service("track: canary"), next, true),
         (service("track: stable"), next, true),

@@ -111,6 +111,7 @@ fn admission_and_aggregated_apis() {
     for (field, value, class, flags) in [
         ("/spec/mutations", mutation("b"), "R~", "admission"),
         ("/spec/mutations", json!([]), "R~", "admission guard-removed"),
+        ("/spec/mutations", mutation("[ ]"), "R~", "admission guard-removed"),
         ("/spec/paramKind", json!({"kind": "Missing"}), "O~", "admission"),
         ("/spec/matchConditions", json!([{"name": "a"}]), "O~", "admission guard-removed"),
     ] {

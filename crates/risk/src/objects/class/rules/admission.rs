@@ -227,10 +227,8 @@ fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
     }
     let [old_validations, validations] =
         [context.before(), context.after()].map(|policy| list(policy, "/spec/validations"));
-    let [old_mutations, mutations] =
-        [context.before(), context.after()].map(|policy| list(policy, "/spec/mutations"));
     let loses_rule = old_validations.iter().any(|old| !validations.contains(old))
-        || mutations.len() < old_mutations.len();
+        || count_mutations(context.after()) < count_mutations(context.before());
     if (failed_closed && !fails_closed) || matches_others || loses_rule {
         out.flag(
             Flag::GuardRemoved,
@@ -238,6 +236,17 @@ fn check_policy(context: &RuleContext<'_>, out: &mut Findings) {
             "some writes may no longer be checked by it",
         );
     }
+}
+
+/// The mutations of a policy that can change an object.
+fn count_mutations(policy: &Value) -> usize {
+    let is_empty = |mutation: &Value, field: &str| {
+        let expression = String::from_iter(text(mutation, field).split_whitespace());
+        matches!(expression.as_str(), "[]" | "Object{}")
+    };
+    let fields = ["/jsonPatch/expression", "/applyConfiguration/expression"];
+    let mutations = list(policy, "/spec/mutations").iter();
+    mutations.filter(|mutation| !fields.iter().any(|field| is_empty(mutation, field))).count()
 }
 
 /// Whether a binding can deny requests. A binding of a mutating policy is always enforced.

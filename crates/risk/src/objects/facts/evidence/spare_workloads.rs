@@ -3,13 +3,13 @@
 use countersign_manifest::document::effect::Edge;
 use countersign_manifest::document::json::walk;
 use countersign_manifest::image::Image;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::Evidence;
 use crate::objects::assessment::ChangeView;
 use crate::objects::facts::graph::{Graph, Node};
 use crate::objects::facts::required_lists;
-use crate::objects::label_selector::map_matches;
+use crate::objects::label_selector::{map_matches, matches};
 use crate::objects::object_fields::{declared_pods, labels, list, number, text};
 
 const ISTIO: &str = "networking.istio.io";
@@ -48,6 +48,7 @@ pub(super) fn evidence(graph: &Graph<'_>, deleted: &ChangeView<'_>) -> Option<Ed
             && [before, after].iter().all(|side| declared_pods(other.id, side) >= pods)
             && programs(after) == programs(deleted.before)
             && services.iter().all(is_served)
+            && has_same_policies(graph, deleted, after)
             && !has_own_route(graph, &services, deleted.before, after)
     };
     let other = graph.in_namespace(namespace).find(takes_over)?;
@@ -56,17 +57,33 @@ pub(super) fn evidence(graph: &Graph<'_>, deleted: &ChangeView<'_>) -> Option<Ed
 
 /// Whether the labels in a field of `object` select the pods of a Deployment.
 fn selects(object: &Value, field: &str, deployment: &Value) -> bool {
-    let pods = deployment.pointer("/spec/template").and_then(labels);
-    object.pointer(field).is_some_and(|selector| map_matches(selector, pods))
+    object.pointer(field).is_some_and(|selector| map_matches(selector, pod_labels(deployment)))
 }
 
-/// What the containers run. A worker may share the labels and the image of a server, but not its command.
-fn programs(deployment: &Value) -> Vec<(&str, [Option<&Value>; 3])> {
+fn pod_labels(deployment: &Value) -> Option<&Map<String, Value>> {
+    deployment.pointer("/spec/template").and_then(labels)
+}
+
+/// What the containers run. A worker may share the labels and the image of a server, but not its settings.
+fn programs(deployment: &Value) -> Vec<(&str, [Option<&Value>; 5])> {
     let containers = list(deployment, "/spec/template/spec/containers").iter();
     Vec::from_iter(containers.map(|container| {
         let repository = Image::parse(text(container, "/image")).name;
-        (repository, ["command", "args", "ports"].map(|field| container.get(field)))
+        let settings = ["command", "args", "env", "envFrom", "ports"];
+        (repository, settings.map(|field| container.get(field)))
     }))
+}
+
+/// Whether each NetworkPolicy selects the pods of both Deployments or of neither.
+fn has_same_policies(graph: &Graph<'_>, deleted: &ChangeView<'_>, other: &Value) -> bool {
+    graph.request(required_lists::policies);
+    let policies = graph.in_namespace(&deleted.id.namespace);
+    policies.filter(|node| node.id.kind == "NetworkPolicy").filter_map(|node| node.after).all(
+        |policy| {
+            let selector = policy.pointer("/spec/podSelector").unwrap_or(&Value::Null);
+            matches(selector, pod_labels(deleted.before)) == matches(selector, pod_labels(other))
+        },
+    )
 }
 
 /// Whether Istio still sends requests to a subset that has the `deleted` pods and not the `other` ones.
@@ -86,10 +103,9 @@ fn has_own_route(
         name == "*" || services.iter().any(|service| service.id.name == name)
     };
     let gets_requests = |subset: &Value| {
-        kept("VirtualService").flat_map(walk).any(|route| {
-            text(route, "/destination/subset") == text(subset, "/name")
-                && is_service(text(route, "/destination/host"))
-                && number(route, "/weight") != Some(0)
+        kept("VirtualService").flat_map(walk).flat_map(used_destinations).any(|destination| {
+            text(destination, "/subset") == text(subset, "/name")
+                && is_service(text(destination, "/host"))
         })
     };
     kept("DestinationRule").filter(|rule| is_service(text(rule, "/spec/host"))).any(|rule| {
@@ -99,4 +115,12 @@ fn has_own_route(
                 && gets_requests(subset)
         })
     })
+}
+
+/// The destinations of a rule that get requests. A single one gets all of them, whatever its weight is.
+fn used_destinations(rule: &Value) -> impl Iterator<Item = &Value> {
+    let routes = list(rule, "/route");
+    let used =
+        routes.iter().filter(|route| routes.len() == 1 || number(route, "/weight") != Some(0));
+    used.filter_map(|route| route.get("destination"))
 }
