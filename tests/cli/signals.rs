@@ -154,6 +154,8 @@ fn an_interrupt_after_the_first_write_is_21_and_can_be_resumed() {
     let status = shop.run(&["status"]).exits(0).stdout;
     assert!(status.contains("countersign apply plans/many --resume"), "{status}");
     assert!(status.contains("--abandon"), "{status}");
+    let status = shop.run(&["status", "--trusted", "."]).exits(0).stdout;
+    assert!(status.contains("countersign apply plans/many --resume --trusted ."), "{status}");
     let hinted = told.split('`').find_map(|part| part.strip_prefix("countersign ")).unwrap();
     shop.run(&Vec::from_iter(hinted.split(' '))).exits(0);
     assert_eq!(shop.names("shop/manifests/many").len(), 600);

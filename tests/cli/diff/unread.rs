@@ -195,6 +195,12 @@ fn a_change_of_the_mode_says_why_it_is_not_understood() {
     run_git(&shop, &["commit", "--quiet", "--message", "Make it run"]);
     let run = shop.run(&["diff", "HEAD"]).exits(0);
     assert_prints(&run, &["k8s/web.yaml becomes executable"]);
+
+    shop.write("shop/k8s/new.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: new}}\n");
+    run_git(&shop, &["add", "--chmod=+x", "k8s/new.yaml"]);
+    run_git(&shop, &["commit", "--quiet", "--message", "Add another"]);
+    let run = shop.run(&["diff", "HEAD"]).exits(0);
+    assert_prints(&run, &["k8s/new.yaml is a new executable file"]);
 }
 
 #[test]

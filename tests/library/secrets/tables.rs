@@ -123,6 +123,7 @@ pub(super) const ORDINARY: &[(&str, &str)] = &[
     ("action", "secretsmanager:GetSecretValue"),
     ("secretName", "web-certificate"),
     ("existingSecret", "shop-database"),
+    ("serverCASecret", "shop-database"),
     ("secret", "web-tls"),
     ("secretKey", "admin-password"),
     ("PASSWORD_FILE", "/run/secrets/db"),

@@ -96,3 +96,20 @@ spec: {{selector: {{matchLabels: {{a: b}}}}, template: {{metadata: {{labels: {{a
         }
     }
 }
+
+#[test]
+fn two_applications_do_not_share_an_object_whose_name_is_generated() {
+    let job = JOB.replace("name: migrate-one", "generateName: migrate-");
+    let owner = |name: &str| {
+        application(&format!("path: {name}")).replace("name: app", &format!("name: {name}"))
+    };
+    let team = without_project(&[
+        ("root/cart.yaml", &owner("cart")),
+        ("root/web.yaml", &owner("web")),
+        ("cart/a.yaml", &config_map("a")),
+        ("cart/job.yaml", &job),
+        ("web/job.yaml", &job),
+    ]);
+    let text = review(&team, "rm cart/job.yaml");
+    assert!(text.contains("-kind: Job") && !text.contains("to destroy"), "{text}");
+}

@@ -144,3 +144,18 @@ fn the_warning_of_an_author_is_shown_beside_a_short_edit() {
         assert_eq!(text.contains("the database first"), is_shown, "{text}");
     }
 }
+
+#[test]
+fn a_heading_or_a_shebang_is_not_quoted_as_a_comment() {
+    let overlay = "configMapGenerator: [{name: web, namespace: shop, files: [notes.md, run.sh]}]\n";
+    let team = without_project(&[
+        ("app/kustomization.yaml", overlay),
+        ("app/notes.md", "Text\n"),
+        ("app/run.sh", "true\n"),
+    ]);
+    let edit =
+        "printf '# How to start it\\nMore\\n' >> app/notes.md; sed -i '1i #!/bin/sh' app/run.sh";
+    let text = review(&team, edit);
+    assert!(text.contains("+# How to start it") && text.contains("+#!/bin/sh"), "{text}");
+    assert!(!text.contains("> "), "{text}");
+}

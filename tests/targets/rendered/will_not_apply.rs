@@ -3,7 +3,8 @@
 
 use serde_json::Value;
 
-use super::diff::{with_programs, without_project};
+use super::diff::{CLAIM, with_programs, without_project};
+use super::nothing_invented::application;
 use crate::team::requests::team::Team;
 
 const WEB: &str = "apiVersion: apps/v1
@@ -308,7 +309,7 @@ fn an_immutable_field_is_one_denial_or_a_replacement_by_the_controller() {
 #[test]
 fn a_broken_build_gets_no_advice_to_allow_its_deletions_for_good() {
     let team = without_project(&[
-        ("prod/claim.yaml", super::diff::CLAIM),
+        ("prod/claim.yaml", CLAIM),
         ("prod/kustomization.yaml", "namePrefix: a-\nresources:\n- claim.yaml\n"),
     ]);
     team.ok(&with_programs("cs init --person alice; save"));
@@ -318,5 +319,23 @@ fn a_broken_build_gets_no_advice_to_allow_its_deletions_for_good() {
         let text = team.says(&with_programs("cs verify plans/edit --trusted ."), 10, "data_loss");
         assert_eq!(text.contains("destroy_allowed"), is_advised, "{text}");
         team.ok("git reset -q --hard; git clean -qfd");
+    }
+}
+
+#[test]
+fn a_chart_without_its_dependencies_is_broken_by_its_syntax_but_not_by_a_missing_helper() {
+    let chart = "apiVersion: v2\nname: web\nversion: 1.0.0\n\
+        dependencies: [{name: common, version: 1.0.0, repository: 'https://charts.example'}]\n";
+    for (template, is_broken) in [("{{ if }", true), ("{{ include \"common.name\" . }}", false)] {
+        let team = without_project(&[
+            ("root/app.yaml", &application("path: chart")),
+            ("chart/Chart.yaml", chart),
+            ("chart/templates/claim.yaml", CLAIM),
+        ]);
+        let script = format!("echo '{template}' > chart/templates/new.yaml; cs -q diff");
+        let (_, text) = team.run(&with_programs(&script));
+        assert_eq!(text.starts_with("BROKEN"), is_broken, "{text}");
+        assert_eq!(text.contains("or needs its dependencies"), !is_broken, "{text}");
+        assert!(text.contains("templates/new.yaml") && !text.contains("--debug"), "{text}");
     }
 }

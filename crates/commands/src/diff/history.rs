@@ -196,17 +196,18 @@ pub fn judge_history(
         if done > 0 && done % COMMITS_PER_BATCH == 0 {
             comparer.forget_builds(&silent)?;
         }
-        let Some(range) = checkout.range_of(&step)? else {
-            history.is_cut_short = true;
-            break;
-        };
-        let judged = judge(step, &range, &mut comparer, &mut silent);
+        let judged = checkout.range_of(&step).and_then(|range| {
+            range.map(|range| judge(step, &range, &mut comparer, &mut silent)).transpose()
+        });
         // A renderer that the signal has ended would pass for a broken build.
         if session.is_interrupted() {
             history.is_interrupted = true;
             break;
         }
-        let (verdict, mut diff) = judged?;
+        let Some((verdict, mut diff)) = judged? else {
+            history.is_cut_short = true;
+            break;
+        };
         history.examined += 1;
         history.missing_downloads.append(&mut diff.missing_downloads);
         history.withheld_downloads.append(&mut diff.withheld_downloads);

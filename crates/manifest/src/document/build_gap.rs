@@ -176,7 +176,7 @@ pub fn explain_reason(reason: &str) -> String {
             "two different applications have this name".to_owned()
         }
         // One of the two may be in an application that does not build.
-        None => doubt_dependencies(&cause_first(reason))
+        None => doubt_dependencies(&shorten_failure(reason))
             .replace(" is deployed twice, ", " is defined twice, "),
     }
 }
@@ -189,14 +189,15 @@ pub fn doubt_dependencies(message: &str) -> String {
     )
 }
 
-/// Kustomize tells of each directory on its way, and of the cause last. This keeps only the last directory.
-pub fn cause_first(message: &str) -> String {
+/// The message of a renderer without what hides its cause. Kustomize tells of each directory on its way,
+/// and Helm suggests an option that Countersign does not have.
+pub fn shorten_failure(message: &str) -> String {
     if let Some((start, way)) = message.split_once("accumulating resources: ")
         && let Some((_, cause)) = way.rsplit_once("recursed accumulation of path ")
     {
         return format!("{start}in {cause}");
     }
-    message.to_owned()
+    message.replace(" Use --debug flag to render out invalid YAML", "")
 }
 
 fn missing_download(reason: &str) -> Option<&str> {

@@ -41,6 +41,17 @@ impl Failure {
         self.blame == Blame::External
     }
 
+    /// Whether the message of Kustomize or Helm is one that no missing part of a build can cause.
+    pub(super) fn occurs_despite_gaps(&self) -> bool {
+        const MESSAGES: [&str; 3] = [
+            "an already registered id",
+            "invalid Kustomization: json: unknown field",
+            // Helm parses all templates before it runs one.
+            "helm failed: parse error at (",
+        ];
+        MESSAGES.iter().any(|words| self.detail.contains(words))
+    }
+
     /// The reason with its detail.
     pub(super) fn describe(&self) -> String {
         match self.detail.as_str() {

@@ -22,10 +22,6 @@ use super::value::{Fields, UNKNOWN};
 use crate::schema::is_placeholder;
 use crate::will_not_apply::{BuildFault, BuildReport};
 
-/// Messages of Kustomize that no missing part of a build can cause.
-const FAULTS_DESPITE_GAPS: [&str; 2] =
-    ["an already registered id", "invalid Kustomization: json: unknown field"];
-
 /// What the `changed` applications newly fail at, compared with the `old` ones.
 pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> BuildReport {
     let mut report = BuildReport::default();
@@ -318,10 +314,7 @@ pub(super) fn new_faults<'i>(before: Option<&Inputs>, after: &'i Inputs) -> Vec<
     let is_fault = |gap: &&Failure| match gap.blame {
         Blame::Files => !is_placeholder(&gap.reason),
         // The program may only miss what another gap has left out.
-        Blame::Program => {
-            after.gaps.len() == 1
-                || FAULTS_DESPITE_GAPS.iter().any(|words| gap.detail.contains(words))
-        }
+        Blame::Program => after.gaps.len() == 1 || gap.occurs_despite_gaps(),
         Blame::Unknown | Blame::External => false,
     };
     after.gaps.iter().filter(is_fault).filter(|gap| !known.contains(&gap.reason)).collect()

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::collect::CollectMap as _;
-use countersign_manifest::document::build_gap::cause_first;
+use countersign_manifest::document::build_gap::shorten_failure;
 use countersign_manifest::emit;
 use countersign_manifest::names::is_subdomain;
 use countersign_project::config::{Config, DirectoryTarget};
@@ -244,7 +244,7 @@ pub(super) fn notes_of(nodes: &[&Node]) -> BTreeSet<String> {
     let mut notes = BTreeSet::new();
     for node in nodes {
         for gap in node.inputs.gaps.iter().filter(|gap| !gap.detail.is_empty()) {
-            let detail = cause_first(&gap.detail);
+            let detail = shorten_failure(&gap.detail);
             notes.insert(format!("{}: {}: {detail}", node.application.id(), gap.reason));
         }
     }

@@ -18,7 +18,7 @@ use super::failure::Built;
 use super::inputs::Inputs;
 use super::manifests::{Layout, record};
 use super::ownership::{Fate, Risk, Transition, is_kept_definition};
-use super::placement::Placed;
+use super::placement::{Placed, has_generated_name};
 use super::tree::locate;
 use super::value::{Fields, items_mut, parse};
 
@@ -267,6 +267,8 @@ impl<'t, 'd> Marker<'t, 'd> {
             owners.iter().filter(|owner| !is_kept_definition(file.is_chart_crd, owner));
         let mut risk = deleting.find_map(|owner| match still_has(owner) {
             true => self.transition.recreation_risk(&object, owner),
+            // Each application gets an object of its own.
+            false if self.reads_more && has_generated_name(&object) => None,
             false => self.transition.move_risk(&object, owner),
         });
         let was_owner =

@@ -137,6 +137,11 @@ pub(super) fn name_generated(value: &mut Value) {
     }
 }
 
+/// Whether [`name_generated`] has named an object.
+pub(super) fn has_generated_name(value: &Value) -> bool {
+    value.text("metadata/name").ends_with(&unknown("suffix"))
+}
+
 /// Empties the values of a Secret. Its digest shows when one changes.
 pub(super) fn hide_secret_values(value: &mut Value) -> Option<HiddenSecret> {
     if !object::holds_secret_values(value) {

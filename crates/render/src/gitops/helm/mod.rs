@@ -211,7 +211,10 @@ impl Engine {
         let chart = used.as_deref().filter(|_| self.setup.signs_sources).unwrap_or(chart);
         let output = match self.template(chart, release) {
             // It may use the helpers of a missing library, and those may read any of its files.
-            Err(failure) if chart.is_partial => {
+            Err(failure)
+                if chart.is_partial
+                    && !(self.setup.reads_more && failure.occurs_despite_gaps()) =>
+            {
                 inputs.charts_without_files.clear();
                 let is_encrypted = inputs.gaps.iter().any(git_crypt::is_cause_of);
                 let missing = if is_encrypted { "encrypted templates" } else { "dependencies" };
