@@ -9,7 +9,7 @@ use countersign_project::attestations::{Attestations, PlanFiles};
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 
-use super::auditor::{Auditor, BATCH, BATCH_BYTES, Snapshot};
+use super::auditor::{Auditor, BATCH, Snapshot};
 use super::plans::{self, Examined, Examiner};
 use super::receipts::Entry;
 use super::row::{Kind, Review, Row};
@@ -24,11 +24,6 @@ impl Auditor<'_> {
         let mut applies = Vec::new();
         for some in open.chunks(BATCH) {
             session.progress("judging the applies");
-            let snapshots = some.iter().filter_map(|plan| self.snapshots.get(plan)).flatten();
-            self.tree.repository().preload(
-                snapshots.flat_map(|one| one.directory.blobs().cloned()).collect(),
-                BATCH_BYTES,
-            );
             let is_exception = |plan: &&Digest| {
                 self.receipts
                     .open

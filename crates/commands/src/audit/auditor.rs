@@ -2,16 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use countersign_change::request::{
-    PushRecords, WorkTree, is_plan_record, owners, split_standing_path,
-};
+use countersign_change::request::{PushRecords, WorkTree, split_standing_path};
 use countersign_core::document::ids::{Digest, Label};
 use countersign_core::document::statement::ApprovalId;
 use countersign_core::instant::Instant;
 use countersign_gate::standing::{StandingFolder, TERMS_FILE};
 use countersign_ledger::StoredPlan;
 use countersign_project::attestations::Attestations;
-use countersign_project::git::Difference;
 use countersign_project::trusted::Trusted;
 use countersign_project::workflow_error::WorkflowError;
 use countersign_verify::history::find::Search;
@@ -25,9 +22,8 @@ use super::row::{Kind, Row};
 use crate::Session;
 use crate::history::{ApprovedRules, Candidate, Clues, History, MAX_COMMITS, Step};
 
-/// How many commits are read from Git at once, and the most that their files may have, in bytes.
+/// For how many commits or applies the stored plans are read at once.
 pub(super) const BATCH: usize = 200;
-pub(super) const BATCH_BYTES: u64 = 256 << 20;
 
 /// A plan's folder, as a commit left it.
 pub(super) struct Snapshot {
@@ -103,11 +99,11 @@ impl<'w> Auditor<'w> {
     /// Judges every change of the branch.
     pub(super) fn walk(&mut self, session: &mut Session<'_>) -> Result<(), WorkflowError> {
         self.push_records = PushRecords::load(self.tree.repository())?;
-        // The first commit whose files and stored plans are not read yet.
+        // The first commit whose stored plans are not read yet.
         let mut next_batch = 0;
         self.history.walk(0, session, |at, _, session| {
             if at >= next_batch && self.rules.in_force().is_some() {
-                self.preload(at)?;
+                self.load_stored_plans(at)?;
                 next_batch = at + BATCH;
             }
             let judged = self.judge_from(at, session)?;
@@ -179,22 +175,8 @@ impl<'w> Auditor<'w> {
             && !until.is_some_and(|until| until.is_passed(time, Some(step)))
     }
 
-    fn preload(&mut self, at: usize) -> Result<(), WorkflowError> {
+    fn load_stored_plans(&mut self, at: usize) -> Result<(), WorkflowError> {
         let steps = self.history.steps.iter().skip(at);
-        let is_read = |one: &&Difference| {
-            let config = self.rules.in_force().map(|rules| &rules.config);
-            let path = one.path.strip_prefix(self.tree.prefix()).unwrap_or_default();
-            (is_plan_record("", path) && one.after.is_some())
-                || config.is_some_and(|config| {
-                    !owners(config, path).is_empty()
-                        || (config.sign_sources && !config.not_deployed.matches(&one.path, false))
-                })
-        };
-        let changed = steps.clone().take(BATCH).flat_map(|step| &step.differences).filter(is_read);
-        let ids = changed
-            .flat_map(|one| one.before.iter().chain(&one.after))
-            .filter_map(|entry| entry.id.clone());
-        self.tree.repository().preload(ids.collect(), BATCH_BYTES);
         let used = steps
             .take(BATCH + MAX_COMMITS)
             .filter_map(|step| self.receipts.standing.get(step.id.as_str()));

@@ -44,10 +44,6 @@ impl Directory {
         let changes: Vec<RecordFiles> = changes.collect::<Result<_, _>>()?;
         Ok(PlanFiles::from_files(read(tree, &self.own)?).with_change_among(&changes, &rules.root))
     }
-
-    pub(super) fn blobs(&self) -> impl Iterator<Item = &ObjectId> {
-        self.own.values().chain(self.of_changes.iter().flat_map(Listing::values))
-    }
 }
 
 /// The folders that `differences` touch, as they are afterwards. Receipts are no part of them.

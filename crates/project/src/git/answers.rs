@@ -1,5 +1,5 @@
 //! Remembers what Git has said about objects that were named by their ids, which cannot change. The steps
-//! of one command read the same commits, trees and files many times, and each read would start a process.
+//! of one command read the same commits and trees many times, and each read would start a process.
 
 use std::collections::HashMap;
 use std::sync::PoisonError;
@@ -29,7 +29,8 @@ impl Repository {
             return Ok(answer.clone());
         }
         let answer = self.run(call.clone())?;
-        if is_worth_keeping(&answer) {
+        // A missing object may be fetched later.
+        if answer.code == Some(0) && answer.stdout.len() <= MAX_ANSWER_BYTES {
             let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
             if answers.len() >= MAX_ANSWERS {
                 answers.clear();
@@ -38,11 +39,4 @@ impl Repository {
         }
         Ok(answer)
     }
-}
-
-/// A missing object may be fetched later, and `git cat-file --batch` reports one without failing.
-fn is_worth_keeping(answer: &GitOutput) -> bool {
-    answer.code == Some(0)
-        && answer.stdout.len() <= MAX_ANSWER_BYTES
-        && !String::from_utf8_lossy(&answer.stdout).contains(" missing\n")
 }

@@ -22,6 +22,7 @@ mod listing;
 mod mirror;
 mod name;
 mod object;
+mod reader;
 mod records;
 mod remote;
 mod revisions;
@@ -32,7 +33,6 @@ mod submodules;
 mod transport;
 mod version;
 
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -52,6 +52,7 @@ pub use remote::{Depth, PushError, RefPushStatus, RefUpdate, Refspec, UpdateErro
 pub use transport::HttpSettings;
 pub use walk::Commit;
 
+use crate::subprocess::Conversation;
 use run::{GitCommand, GitOutput};
 
 /// A local repository.
@@ -64,8 +65,8 @@ pub struct Repository {
     environment: GitEnvironment,
     /// Where new objects are stored, if not in the repository.
     new_objects: Option<PathBuf>,
-    /// The blobs of the last [`Repository::preload`].
-    preloaded: Arc<Mutex<HashMap<ObjectId, Vec<u8>>>>,
+    /// The process that reads objects, once one was read.
+    reader: Arc<Mutex<Option<Conversation>>>,
     answers: Arc<Mutex<answers::Answers>>,
     default_remote: Arc<OnceLock<Remote>>,
 }
@@ -101,7 +102,7 @@ impl Repository {
             shallow,
             environment,
             new_objects: None,
-            preloaded: Arc::default(),
+            reader: Arc::default(),
             answers: Arc::default(),
             default_remote: Arc::default(),
         })
@@ -125,7 +126,8 @@ impl Repository {
     /// The same repository, which stores new objects in `folder` and so stays as it is.
     #[must_use]
     pub fn with_new_objects_in(self, folder: &Path) -> Self {
-        Self { new_objects: Some(folder.to_owned()), answers: Arc::default(), ..self }
+        let new_objects = Some(folder.to_owned());
+        Self { new_objects, reader: Arc::default(), answers: Arc::default(), ..self }
     }
 
     /// The Git common directory, which all work trees share.
@@ -197,11 +199,14 @@ impl Repository {
     }
 
     fn run(&self, call: GitCommand) -> Result<GitOutput, GitError> {
-        let call = match &self.new_objects {
+        self.with_own_objects(call).run(&self.folder, &self.environment)
+    }
+
+    fn with_own_objects(&self, call: GitCommand) -> GitCommand {
+        match &self.new_objects {
             Some(folder) => call.with_objects(folder, &self.common.join("objects")),
             None => call,
-        };
-        call.run(&self.folder, &self.environment)
+        }
     }
 
     /// The all-zero object id.

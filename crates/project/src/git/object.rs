@@ -1,7 +1,6 @@
-//! Reads trees and blobs. A read either returns everything or fails.
+//! Reads trees and files. A read either returns everything or fails.
 
 use std::collections::BTreeSet;
-use std::sync::PoisonError;
 
 use super::Repository;
 use super::error::GitError;
@@ -58,43 +57,6 @@ impl Repository {
         })
     }
 
-    /// Reads blobs in the given order, up to `limit` bytes in total. An entry is `None` if the
-    /// object is missing or is not a blob.
-    ///
-    /// # Errors
-    /// [`GitError`]; [`GitError::TooLarge`] if the limit is exceeded.
-    pub fn blobs(&self, ids: &[ObjectId], limit: u64) -> Result<Vec<Option<Vec<u8>>>, GitError> {
-        if let Some(found) = self.preloaded_blobs(ids, limit) {
-            return Ok(found);
-        }
-        let lines: String = ids.iter().map(|id| format!("{id}\n")).collect();
-        // Allow for each blob's header (id, type and size) and trailing newline.
-        let frame = u64::try_from(ids.len()).unwrap_or(u64::MAX).saturating_mul(128);
-        let call = GitCommand::new("git cat-file", &["cat-file", "--batch"]);
-        let answer =
-            self.run_or_recall(call.stdin(lines.into()).max_output(limit.saturating_add(frame)))?;
-        answer.parse(|mut rest| {
-            let read: Option<Vec<_>> =
-                ids.iter().map(|id| parse_batch_entry(&mut rest, id)).collect();
-            read.filter(|_| rest.is_empty())
-        })
-    }
-
-    /// Reads blobs ahead, so that many small reads need no process each. If they have more than
-    /// `limit` bytes or cannot be read, later reads ask git as usual.
-    pub fn preload(&self, ids: Vec<ObjectId>, limit: u64) {
-        let read = self.blobs(&ids, limit).unwrap_or_default();
-        let found = ids.into_iter().zip(read).filter_map(|(id, bytes)| Some((id, bytes?)));
-        *self.preloaded.lock().unwrap_or_else(PoisonError::into_inner) = found.collect();
-    }
-
-    fn preloaded_blobs(&self, ids: &[ObjectId], limit: u64) -> Option<Vec<Option<Vec<u8>>>> {
-        let preloaded = self.preloaded.lock().unwrap_or_else(PoisonError::into_inner);
-        let found: Vec<&Vec<u8>> = ids.iter().map(|id| preloaded.get(id)).collect::<Option<_>>()?;
-        let size: u64 = found.iter().map(|bytes| bytes.len() as u64).sum();
-        (size <= limit).then(|| found.into_iter().cloned().map(Some).collect())
-    }
-
     /// Reads a regular file of up to `limit` bytes from a commit; `None` if there is no such file.
     ///
     /// # Errors
@@ -149,9 +111,7 @@ impl Repository {
     /// # Errors
     /// [`GitError`].
     pub fn contains(&self, commit: &ObjectId) -> Result<bool, GitError> {
-        let call = GitCommand::new("git cat-file", &["cat-file", "--batch-check=%(objecttype)"]);
-        let answer = self.run_or_recall(call.stdin(format!("{commit}\n").into()))?;
-        Ok(answer.into_stdout()? == b"commit\n")
+        Ok(self.read_commit_id(commit.as_str())?.as_ref() == Some(commit))
     }
 
     /// Whether `earlier` is `later` or an ancestor of it. Both must be in the repository.
@@ -221,24 +181,4 @@ fn parse_tree_entry(line: &[u8]) -> Option<TreeEntry> {
     let (mode, _, id) = (parts.next()?, parts.next()?, parts.next()?);
     let kind = EntryKind::from_mode(mode)?;
     Some(TreeEntry { path, kind, id: id.parse().ok()? })
-}
-
-/// Consumes `<id> blob <size>\n<bytes>\n` or `<id> missing\n` from `rest`.
-fn parse_batch_entry(rest: &mut &[u8], id: &ObjectId) -> Option<Option<Vec<u8>>> {
-    let at = rest.iter().position(|byte| *byte == b'\n')?;
-    let head = std::str::from_utf8(rest.get(..at)?).ok()?;
-    let body = rest.get(at.checked_add(1)?..)?;
-    let (named, head) = head.split_once(' ')?;
-    if named != id.as_str() {
-        return None;
-    }
-    if head == "missing" {
-        *rest = body;
-        return Some(None);
-    }
-    let (kind, size) = head.split_once(' ')?;
-    let size: usize = size.parse().ok()?;
-    let bytes = body.get(..size)?.to_vec();
-    *rest = body.get(size..)?.strip_prefix(b"\n")?;
-    Some((kind == "blob").then_some(bytes))
 }

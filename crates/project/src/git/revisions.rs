@@ -72,13 +72,15 @@ impl Repository {
     }
 
     fn rev_parse(&self, revision: &str) -> Result<Option<ObjectId>, GitError> {
+        let is_id = revision.len() == self.id_len && revision.parse::<ObjectId>().is_ok();
+        if is_id || revision == "HEAD" {
+            return self.read_commit_id(revision);
+        }
         let call = GitCommand::new(
             "git rev-parse",
             &["rev-parse", "--verify", "--quiet", "--end-of-options"],
         );
-        let call = call.argument(format!("{revision}^{{commit}}"));
-        let is_id = revision.len() == self.id_len && revision.parse::<ObjectId>().is_ok();
-        let answer = if is_id { self.run_or_recall(call)? } else { self.run(call)? };
+        let answer = self.run(call.argument(format!("{revision}^{{commit}}")))?;
         if answer.code == Some(1) && answer.stdout.is_empty() {
             return Ok(None);
         }

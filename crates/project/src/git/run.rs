@@ -1,10 +1,10 @@
 //! Runs git with time and output limits. No child process outlives the call, unless git exited
-//! normally and left it running on purpose.
+//! normally and left it running on purpose, or the caller keeps it for further questions.
 
 use std::ffi::OsString;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::ExitStatus;
+use std::process::{Command, ExitStatus};
 
 use rustix::process::Signal;
 
@@ -12,7 +12,7 @@ use super::environment::GitEnvironment;
 use super::error::GitError;
 use super::name::check_path;
 use super::redact;
-use crate::subprocess::{self, Limits, Output, RunError};
+use crate::subprocess::{self, Conversation, Limits, Output, RunError};
 
 /// The default limit on stdout, in bytes.
 const MAX_STDOUT_BYTES: u64 = 64 << 20;
@@ -129,16 +129,13 @@ impl GitCommand {
         folder: &Path,
         environment: &GitEnvironment,
     ) -> Result<GitOutput, GitError> {
-        let again = self.has_terminal(environment).then(|| self.clone());
         let mut output = self.run_once(folder, environment)?;
         // Ctrl-C also ends a git that has the terminal, even if it records work that must be recorded.
-        if let Some(again) = again
-            && output.status.signal() == Some(Signal::INT.as_raw())
-        {
+        if self.has_terminal(environment) && output.status.signal() == Some(Signal::INT.as_raw()) {
             if (environment.interrupted)() {
                 return Err(GitError::Interrupted(output.description));
             }
-            output = again.run_once(folder, environment)?;
+            output = self.run_once(folder, environment)?;
         }
         // These are Git's codes for an option or a value that it does not know. Asking for the version
         // only now saves a process in every other run.
@@ -154,25 +151,55 @@ impl GitCommand {
 
     /// Runs the command without looking for the cause of a failure.
     pub(super) fn run_once(
-        self,
+        &self,
         folder: &Path,
         environment: &GitEnvironment,
     ) -> Result<GitOutput, GitError> {
-        let started = std::time::Instant::now();
+        self.within_limits(environment, |limits| {
+            subprocess::run(&mut self.command(folder, environment), &[&self.stdin], limits)
+        })
+    }
+
+    /// Gives the input to a process of this command that goes on running, and starts one if there is none.
+    pub(super) fn ask(
+        &self,
+        running: &mut Option<Conversation>,
+        folder: &Path,
+        environment: &GitEnvironment,
+        is_complete: &mut dyn FnMut(&[u8]) -> bool,
+    ) -> Result<GitOutput, GitError> {
+        self.within_limits(environment, |limits| {
+            let conversation = match running.take() {
+                Some(conversation) => conversation,
+                None => Conversation::start(&mut self.command(folder, environment))?,
+            };
+            let (output, goes_on) = conversation.ask(&self.stdin, limits, is_complete)?;
+            *running = goes_on;
+            Ok(output)
+        })
+    }
+
+    fn command(&self, folder: &Path, environment: &GitEnvironment) -> Command {
         let has_terminal = self.has_terminal(environment);
-        let Self { description: what, arguments, stdin, max_output: most, variables, .. } = self;
         let mut command = subprocess::command(environment.resolve_program(), &[]);
         if has_terminal {
             subprocess::share_terminal(&mut command);
         }
-        command.envs(environment.child_env(has_terminal)).envs(variables);
-        command.args(GitEnvironment::options()).args(arguments).current_dir(folder);
+        command.envs(environment.child_env(has_terminal)).envs(self.variables.iter().cloned());
+        command.args(GitEnvironment::options()).args(&self.arguments).current_dir(folder);
+        command
+    }
+
+    /// Calls `run` with the limits of this command, and puts its result into Git's terms.
+    fn within_limits(
+        &self,
+        environment: &GitEnvironment,
+        run: impl FnOnce(Limits<'_>) -> Result<Output, RunError>,
+    ) -> Result<GitOutput, GitError> {
+        let started = std::time::Instant::now();
+        let (what, most) = (self.description.clone(), self.max_output);
         let (timeout, interrupted) = (environment.timeout, &|| (environment.interrupted)());
-        match subprocess::run(
-            &mut command,
-            &[&stdin],
-            Limits { timeout, max_output: most, interrupted },
-        ) {
+        match run(Limits { timeout, max_output: most, interrupted }) {
             Ok(Output { status, stdout, stderr }) => {
                 let (code, words) = (status.code(), redact::last_lines(&stderr));
                 let milliseconds = started.elapsed().as_millis();

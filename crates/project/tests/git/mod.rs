@@ -1,5 +1,6 @@
 //! Tests of `git`, against the real program and bare repositories on this machine.
 
 mod objects;
+mod reader;
 mod remotes;
 mod runs;

@@ -299,10 +299,11 @@ fn a_change_is_one_commit_and_one_push_and_a_look_is_one_fetch() {
     store.refresh().unwrap();
     assert_eq!(ran(), ["fetch", "for-each-ref", "cat-file", "merge-base", "ls-tree"]);
     assert_eq!(store.read(&[name("plan/c"), name("head"), name("plan/a")]).unwrap().len(), 3);
-    assert_eq!(ran(), ["cat-file"]);
+    // The process that reads objects is still there.
+    assert!(ran().is_empty());
     write(&other, "plan/d", "1", None).unwrap();
     write(&store, "plan/a", "2", Some(&versions[0])).unwrap();
     let change = ["fast-import", "push"];
-    let look = ["fetch", "for-each-ref", "cat-file", "merge-base", "ls-tree"];
+    let look = ["fetch", "for-each-ref", "merge-base", "ls-tree"];
     assert_eq!(ran(), [&change[..], &look, &change].concat());
 }

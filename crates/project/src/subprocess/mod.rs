@@ -1,6 +1,8 @@
 //! Runs other programs: in a given environment and a process group of their own, with limits on
 //! time and output. A program that exceeds one is ended together with its children.
 
+mod conversation;
+
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::fd::AsFd;
@@ -18,6 +20,7 @@ use rustix::process::{
 use zeroize::Zeroizing;
 
 use crate::clock::Deadline;
+pub(crate) use conversation::Conversation;
 
 /// How often to check for an interrupt.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -107,35 +110,13 @@ pub(crate) fn ssh_prompt_variable(
 
 /// Runs a [`command`] with these parts as its input. An exit status other than 0 is no error here.
 pub fn run(command: &mut Command, input: &[&[u8]], limits: Limits<'_>) -> Result<Output, RunError> {
-    let deadline = Deadline::after(limits.timeout);
     if input.iter().any(|part| !part.is_empty()) {
         command.stdin(Stdio::piped());
     }
     let mut child = command.spawn().map_err(RunError::Start)?;
     let mut pipes = Pipes::new(&mut child, input, limits.max_output);
-    let error = loop {
-        let interval = if pipes.stdout.is_some() { POLL_INTERVAL } else { EXIT_POLL_INTERVAL };
-        if let Err(error) = pipes.transfer(interval) {
-            break RunError::Pipe(error);
-        } else if pipes.output.len() as u64 > limits.max_output {
-            break RunError::TooLarge;
-        } else if pipes.stdout.is_none() && has_exited(&child) {
-            return pipes.finish(&mut child).map_err(RunError::Pipe);
-        } else if (limits.interrupted)() {
-            break RunError::Interrupted;
-        } else if deadline.remaining().is_none() {
-            break RunError::Timeout { stderr: pipes.errors.clone() };
-        }
-    };
-    (pipes.stdin, pipes.stdout) = (None, None);
-    signal_group(&child, Signal::TERM);
-    signal_group(&child, Signal::CONT);
-    // Its children inherit its stderr, which closes when they have all exited.
-    pipes.transfer_until(GRACE_PERIOD, |pipes| pipes.stderr.is_none() && has_exited(&child));
-    signal_group(&child, Signal::KILL);
-    let _it_was_killed = child.wait();
-    pipes.transfer_until(GRACE_PERIOD, |pipes| pipes.stderr.is_none());
-    Err(error)
+    pipes.wait_for(&mut child, limits, &mut |_| false)?;
+    pipes.finish(&mut child).map_err(RunError::Pipe)
 }
 
 /// Follows a started [`command`] that must not be ended, and so has no limits. Calls `see` for each
@@ -218,6 +199,39 @@ impl<'i> Pipes<'i> {
             output: Zeroizing::new(Vec::with_capacity(room)),
             errors: Vec::new(),
         }
+    }
+
+    /// Transfers until the child has exited, or its output is complete. At a limit, it ends the child.
+    fn wait_for(
+        &mut self,
+        child: &mut Child,
+        limits: Limits<'_>,
+        is_complete: &mut dyn FnMut(&[u8]) -> bool,
+    ) -> Result<(), RunError> {
+        let deadline = Deadline::after(limits.timeout);
+        let error = loop {
+            let interval = if self.stdout.is_some() { POLL_INTERVAL } else { EXIT_POLL_INTERVAL };
+            if let Err(error) = self.transfer(interval) {
+                break RunError::Pipe(error);
+            } else if self.output.len() as u64 > limits.max_output {
+                break RunError::TooLarge;
+            } else if is_complete(&self.output) || (self.stdout.is_none() && has_exited(child)) {
+                return Ok(());
+            } else if (limits.interrupted)() {
+                break RunError::Interrupted;
+            } else if deadline.remaining().is_none() {
+                break RunError::Timeout { stderr: self.errors.clone() };
+            }
+        };
+        (self.stdin, self.stdout) = (None, None);
+        signal_group(child, Signal::TERM);
+        signal_group(child, Signal::CONT);
+        // Its children inherit its stderr, which closes when they have all exited.
+        self.transfer_until(GRACE_PERIOD, |pipes| pipes.stderr.is_none() && has_exited(child));
+        signal_group(child, Signal::KILL);
+        let _it_was_killed = child.wait();
+        self.transfer_until(GRACE_PERIOD, |pipes| pipes.stderr.is_none());
+        Err(error)
     }
 
     /// Waits up to `time` for a pipe to be ready, then writes and reads what it can.
