@@ -46,6 +46,7 @@ fn a_deleted_canary_is_no_outage_if_other_pods_get_its_requests() {
         (all.clone() + &mesh_routes(10).replace("web", "cart"), next, false),
         (all.clone(), "image: 'web:2', args: [work]", true),
         (all.clone(), "image: 'web:2', env: [{name: ROLE, value: worker}]", true),
+        (all.clone(), "image: 'web:2', env: []", false),
         (all.clone() + &policy("app: web"), next, false),
         (all.clone() + &policy("track: stable"), next, true),
         (all.clone(), "image: 'other/web:2'", true),
@@ -60,6 +61,21 @@ fn a_deleted_canary_is_no_outage_if_other_pods_get_its_requests() {
         let text = review(&team, "rm app/canary.yaml");
         assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{others}\n{text}");
     }
+}
+
+#[test]
+fn a_canary_that_goes_with_the_only_policy_that_admits_clients_is_an_outage() {
+    let canary = deployment("web-canary", "canary", "image: 'web:2'") + &policy("track: canary");
+    let denial = policy("")
+        .replace("name: web", "name: deny")
+        .replace("[{from: [{podSelector: {}}]}]", "[]");
+    let team = without_project(&[
+        ("app/stable.yaml", &deployment("web", "stable", "image: 'web:1'")),
+        ("app/canary.yaml", &canary),
+        ("app/others.yaml", &(service("app: web") + &denial)),
+    ]);
+    let text = review(&team, "rm app/canary.yaml");
+    assert!(text.starts_with("OUTAGE") && !text.contains("its Services keep"), "{text}");
 }
 
 #[test]

@@ -64,26 +64,35 @@ fn pod_labels(deployment: &Value) -> Option<&Map<String, Value>> {
     deployment.pointer("/spec/template").and_then(labels)
 }
 
-/// What the containers run. A worker may share the labels and the image of a server, but not its settings.
-fn programs(deployment: &Value) -> Vec<(&str, [Option<&Value>; 5])> {
+/// What a container runs. A worker may share the labels and the image of a server, but not its settings.
+#[derive(PartialEq)]
+struct Program<'d> {
+    repository: &'d str,
+    settings: [&'d [Value]; 4],
+    variables: Vec<&'d Value>,
+}
+
+fn programs(deployment: &Value) -> Vec<Program<'_>> {
     let containers = list(deployment, "/spec/template/spec/containers").iter();
     Vec::from_iter(containers.map(|container| {
         let repository = Image::parse(text(container, "/image")).name;
-        let settings = ["command", "args", "env", "envFrom", "ports"];
-        (repository, settings.map(|field| container.get(field)))
+        let settings =
+            ["/command", "/args", "/envFrom", "/ports"].map(|field| list(container, field));
+        let mut variables = Vec::from_iter(list(container, "/env"));
+        variables.sort_by_key(|variable| text(variable, "/name"));
+        Program { repository, settings, variables }
     }))
 }
 
 /// Whether each NetworkPolicy selects the pods of both Deployments or of neither.
 fn has_same_policies(graph: &Graph<'_>, deleted: &ChangeView<'_>, other: &Value) -> bool {
     graph.request(required_lists::policies);
-    let policies = graph.in_namespace(&deleted.id.namespace);
-    policies.filter(|node| node.id.kind == "NetworkPolicy").filter_map(|node| node.after).all(
-        |policy| {
-            let selector = policy.pointer("/spec/podSelector").unwrap_or(&Value::Null);
-            matches(selector, pod_labels(deleted.before)) == matches(selector, pod_labels(other))
-        },
-    )
+    let nodes =
+        graph.in_namespace(&deleted.id.namespace).filter(|node| node.id.kind == "NetworkPolicy");
+    nodes.flat_map(|node| node.before.into_iter().chain(node.after)).all(|policy| {
+        let selector = policy.pointer("/spec/podSelector").unwrap_or(&Value::Null);
+        matches(selector, pod_labels(deleted.before)) == matches(selector, pod_labels(other))
+    })
 }
 
 /// Whether Istio still sends requests to a subset that has the `deleted` pods and not the `other` ones.
