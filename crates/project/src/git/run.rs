@@ -169,11 +169,17 @@ impl GitCommand {
         is_complete: &mut dyn FnMut(&[u8]) -> bool,
     ) -> Result<GitOutput, GitError> {
         self.within_limits(environment, |limits| {
-            let conversation = match running.take() {
-                Some(conversation) => conversation,
-                None => Conversation::start(&mut self.command(folder, environment))?,
+            let kept = running.take().map(|kept| kept.ask(&self.stdin, limits, is_complete));
+            // A signal to all processes of a job also ends one that waits, and a receipt must still be stored.
+            let answered = kept.transpose()?.filter(|(output, _)| !output.stdout.is_empty());
+            let (output, goes_on) = match answered {
+                Some(answered) => answered,
+                None => Conversation::start(&mut self.command(folder, environment))?.ask(
+                    &self.stdin,
+                    limits,
+                    is_complete,
+                )?,
             };
-            let (output, goes_on) = conversation.ask(&self.stdin, limits, is_complete)?;
             *running = goes_on;
             Ok(output)
         })

@@ -3,8 +3,13 @@
 use std::io;
 use std::os::fd::OwnedFd;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::{Limits, Output, Pipes, RunError};
+
+/// Each has three file descriptors, of which macOS allows 256. Further programs end after one answer.
+const MAX_KEPT: usize = 16;
+static RUNNING: AtomicUsize = AtomicUsize::new(0);
 
 /// A program that answers on its output what it is asked on its input. It ends when this is dropped.
 #[derive(Debug)]
@@ -12,6 +17,7 @@ pub(crate) struct Conversation {
     child: Child,
     /// Each question is written to a copy of this, so that the input stays open.
     input: OwnedFd,
+    is_kept: bool,
 }
 
 impl Conversation {
@@ -19,11 +25,12 @@ impl Conversation {
     pub(crate) fn start(command: &mut Command) -> Result<Self, RunError> {
         let mut child = command.stdin(Stdio::piped()).spawn().map_err(RunError::Start)?;
         let input = child.stdin.take().ok_or(RunError::Pipe(io::ErrorKind::BrokenPipe.into()))?;
-        Ok(Self { child, input: input.into() })
+        let is_kept = RUNNING.fetch_add(1, Ordering::Relaxed) < MAX_KEPT;
+        Ok(Self { child, input: input.into(), is_kept })
     }
 
     /// Sends a question, and reads until `is_complete` accepts all output so far. A complete answer
-    /// has the status of success, and the conversation goes on. Otherwise the program has ended.
+    /// has the status of success, as if the program had ended. Also returns the conversation, if it goes on.
     pub(crate) fn ask(
         mut self,
         question: &[u8],
@@ -38,7 +45,8 @@ impl Conversation {
         }
         (self.child.stdout, self.child.stderr) = (pipes.stdout, pipes.stderr);
         let stdout = std::mem::take(&mut *pipes.output);
-        Ok((Output { status: ExitStatus::default(), stdout, stderr: pipes.errors }, Some(self)))
+        let output = Output { status: ExitStatus::default(), stdout, stderr: pipes.errors };
+        Ok((output, self.is_kept.then_some(self)))
     }
 }
 
@@ -46,5 +54,6 @@ impl Drop for Conversation {
     fn drop(&mut self) {
         let _it_may_have_ended = self.child.kill();
         let _it_was_killed = self.child.wait();
+        RUNNING.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -1,12 +1,22 @@
 //! The one process that reads the objects of a repository.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use countersign_project::git::{GitError, Repository};
+use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 
 use super::objects::{new, put};
 use crate::support::git::*;
+
+/// Held by a test that needs its process to be kept, or leaves no room for that.
+static SLOTS: Mutex<()> = Mutex::new(());
+
+fn processes(file: &Path) -> Vec<Pid> {
+    let ids = std::fs::read_to_string(file).unwrap();
+    ids.lines().map(|id| Pid::from_raw(id.parse().unwrap()).unwrap()).collect()
+}
 
 /// A clone whose Git runs `script` before it reads objects, and a file for that script, as `$file`.
 fn with_script(server: &Server, script: &str) -> (Repository, PathBuf) {
@@ -21,6 +31,7 @@ fn with_script(server: &Server, script: &str) -> (Repository, PathBuf) {
 
 #[test]
 fn it_answers_all_questions_and_ends_with_its_repository() {
+    let _slots = SLOTS.lock();
     let server = Server::new();
     let (repository, started) = with_script(&server, "echo $$ >> $file");
     // A content that looks like an answer must not be taken for one.
@@ -33,11 +44,10 @@ fn it_answers_all_questions_and_ends_with_its_repository() {
         assert!(repository.contains(&made.commit).unwrap());
         assert!(!repository.contains(&made.blobs[2]).unwrap());
     }
-    let started = std::fs::read_to_string(started).unwrap();
-    let process = rustix::process::Pid::from_raw(started.trim().parse().unwrap()).unwrap();
-    assert!(rustix::process::test_kill_process(process).is_ok());
+    let [process] = processes(&started)[..] else { panic!() };
+    assert!(test_kill_process(process).is_ok());
     drop(repository);
-    assert!(rustix::process::test_kill_process(process).is_err());
+    assert!(test_kill_process(process).is_err());
 }
 
 #[test]
@@ -75,4 +85,27 @@ fn one_that_fails_or_hangs_is_an_error_and_is_replaced() {
         assert!(error.to_string().contains(said), "{error}");
         assert!(repository.head().unwrap().is_some());
     }
+}
+
+#[test]
+fn one_that_a_signal_ends_while_it_waits_is_replaced_without_an_error() {
+    let _slots = SLOTS.lock();
+    let server = Server::new();
+    let (repository, started) = with_script(&server, "echo $$ > $file");
+    let head = repository.head().unwrap();
+    kill_process(processes(&started)[0], Signal::TERM).unwrap();
+    assert_eq!(repository.uninterruptible().head().unwrap(), head);
+}
+
+#[test]
+fn many_open_repositories_keep_few_processes() {
+    let _slots = SLOTS.lock();
+    let server = Server::new();
+    let (first, started) = with_script(&server, "echo $$ >> $file");
+    let open = |_| Repository::open(first.folder(), first.environment().clone()).unwrap();
+    let repositories = Vec::from_iter((0..40).map(open));
+    assert!(repositories.iter().all(|repository| repository.head().unwrap().is_some()));
+    let mut running = processes(&started);
+    running.retain(|process| test_kill_process(*process).is_ok());
+    assert!(running.len() <= 16, "{running:?}");
 }
