@@ -45,7 +45,7 @@ pub(super) fn plan_notes(
     }
     for UnreadFile { path, cause } in unread.iter().take(most) {
         let told = [
-            Span::text("Not read, although it names a changed object: "),
+            Span::text("Not read, and may refer to a changed object: "),
             Span::name(name_of_built_file(&effect.target, path).as_ref().unwrap_or(path)),
             Span::text(": "),
             Span::prose(cause),

@@ -79,6 +79,27 @@ fn an_artifact_that_git_does_not_define_is_a_directory_above_the_cluster() {
 }
 
 #[test]
+fn a_generator_copies_from_that_directory_too() {
+    let generator = "apiVersion: source.extensions.fluxcd.io/v1beta1\nkind: ArtifactGenerator
+metadata: {name: apps, namespace: flux-system}
+spec:
+  sources: [{alias: own, kind: OCIRepository, name: flux-system}]
+  pathPattern: '@own/apps/{app}/manifests'
+  artifacts: [{name: '{app}', copy: [{from: '@own/apps/{app}/manifests/**', to: '@artifact/app/'}]}]\n";
+    let user = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization
+metadata: {name: web, namespace: flux-system}
+spec: {interval: 1h, prune: true, path: ./app, sourceRef: {kind: ExternalArtifact, name: web}}\n";
+    let team = without_project(&[
+        ("k8s/clusters/prod/app.yaml", &FLUX.replace("GitRepository", "OCIRepository")),
+        ("k8s/app/generator.yaml", generator),
+        ("k8s/app/web.yaml", user),
+        ("k8s/apps/web/manifests/web.yaml", WEB),
+    ]);
+    let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' k8s/apps/web/manifests/web.yaml");
+    assert!(text.starts_with("OUTAGE") && !text.contains("ot rendered"), "{text}");
+}
+
+#[test]
 fn an_environment_that_its_namesake_builds_on_is_still_deployed() {
     let team = without_project(&[
         ("base/web.yaml", WEB),

@@ -56,6 +56,22 @@ fn assert_no_yes(team: &Team) {
 }
 
 #[test]
+fn a_release_that_is_built_without_some_values_is_not_called_unrendered() {
+    let release =
+        RELEASE.replacen("spec: {", "spec: {valuesFrom: [{kind: ConfigMap, name: more}], ", 1);
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/release.yaml", &release),
+        ("chart/Chart.yaml", CHART),
+        ("chart/values.yaml", "web: {size: small}\n"),
+        ("chart/templates/size.yaml", SIZE),
+    ]);
+    let text = team.ok(&with_programs("sed -i s/small/large/ chart/values.yaml; cs -q diff"));
+    assert!(text.contains("small -> large") && !text.contains("Not rendered:"), "{text}");
+    assert!(text.contains("Values unknown: HelmRelease shop/web"), "{text}");
+}
+
+#[test]
 fn an_overlay_is_built_without_its_remote_base() {
     let overlay = "resources: [a.yaml, claim.yaml, 'https://git.example/base.yaml']\n";
     let team = without_project(&[

@@ -159,3 +159,30 @@ fn a_heading_or_a_shebang_is_not_quoted_as_a_comment() {
     assert!(text.contains("+# How to start it") && text.contains("+#!/bin/sh"), "{text}");
     assert!(!text.contains("> "), "{text}");
 }
+
+#[test]
+fn labels_that_only_log_or_warn_change_no_level_of_pod_security() {
+    let namespace =
+        "apiVersion: v1\nkind: Namespace\nmetadata:\n  name: shop\n  labels:\n    a: b\n";
+    for (mode, said) in [("warn", "admits the same"), ("enforce", "Pod Security level")] {
+        let team = without_project(&[("app/namespace.yaml", namespace)]);
+        let label = format!("    pod-security.kubernetes.io/{mode}: restricted");
+        let text = review(&team, &format!("echo '{label}' >> app/namespace.yaml"));
+        assert!(text.contains(said), "{text}");
+        assert_eq!(text.contains("Pod Security level"), mode == "enforce", "{text}");
+    }
+}
+
+#[test]
+fn a_rolling_update_without_a_number_of_pods_is_not_said_to_have_only_one() {
+    let rolling = "strategy: {rollingUpdate: {maxUnavailable: 1}}";
+    let one = format!("replicas: 1\n  {rolling}");
+    for (spec, has_one) in [(rolling, false), (&one, true), ("strategy: {type: Recreate}", true)] {
+        let team = without_project(&[(
+            "app/web.yaml",
+            &super::nothing_invented::WEB.replace(rolling, spec),
+        )]);
+        let text = review(&team, "sed -i 's/web:1.0/web:1.1/' app/web.yaml");
+        assert_eq!(text.contains("its only pod"), has_one, "{text}");
+    }
+}

@@ -119,6 +119,14 @@ impl<'r> BuildGap<'r> {
         })
     }
 
+    /// Whether, beside downloads, it only lacks ConfigMaps or Secrets, without which it is still built.
+    pub fn only_lacks_values(&self) -> bool {
+        self.reasons_beyond(&[]).into_iter().all(|reason| {
+            GapCause::of(reason) == Some(GapCause::NotInGit)
+                && ["ConfigMap ", "Secret "].iter().any(|kind| reason.starts_with(kind))
+        })
+    }
+
     /// Whether it is a gap of this application, in whichever cluster.
     pub fn is_about(&self, application: &ResourceId) -> bool {
         let name = format!("{}/{}", application.namespace, application.name);

@@ -90,6 +90,8 @@ pub(super) fn lines(
                 "May not apply: "
             } else if is_only_conflict(record) {
                 "Conflict: "
+            } else if BuildGap::of(&record.before, &record.after).only_lacks_values() {
+                "Values unknown: "
             } else {
                 "Not rendered: "
             };

@@ -13,7 +13,7 @@ use super::facts::lost_keys;
 use super::object_fields::{allows_dns, is_true_at, isolates, list, members, text};
 
 /// The rules that only say that something allows less than it did.
-const RESTRICTING_RULES: [&str; 14] = [
+const RESTRICTING_RULES: [&str; 15] = [
     "admission.bound",
     "admission.stricter",
     "cert-manager.solver-narrowed",
@@ -26,6 +26,7 @@ const RESTRICTING_RULES: [&str; 14] = [
     "platform.policy-enforced",
     "policy.first",
     "policy.pods",
+    "quota.added",
     "resourcequota.create",
     ROLE_NARROWED_RULE,
 ];

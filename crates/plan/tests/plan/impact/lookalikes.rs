@@ -102,7 +102,7 @@ fn a_policy_in_a_new_namespace_cuts_nobody_off() {
         folder([]).create(object("security.istio.io/v1", "AuthorizationPolicy", "db", spec));
     table.row("an old namespace", &policy, "O~", ".");
     let namespace = named(object("v1", "Namespace", "", json!({})), "db");
-    table.says(&policy.create(namespace), "A~", "only to a new namespace");
+    table.says(&policy.create(namespace), "A~", "affects nothing that runs");
     table.end();
 }
 

@@ -31,8 +31,10 @@ pub(super) fn compose(
             _ => resolve_alias(&recipe, step.text("from"), &generated.home),
         };
         let (reference, from) = source.inspect_err(|_| inputs.record(context.local, ""))?;
-        let copied = source::files(context, by, &reference, fixed_part(from), inputs)
-            .and_then(|tree| select(&tree, &locate("", from)?, step, &artifact, inputs));
+        let copied = source::files_with_root(context, by, &reference, fixed_part(from), inputs)
+            .and_then(|(tree, top)| {
+                select(&tree, &top, &locate("", from)?, step, &artifact, inputs)
+            });
         for (path, mut blob) in inputs.tolerate(copied).unwrap_or_default() {
             if let Some(earlier) = artifact.files.get(&path)
                 && step.text("strategy") == "Merge"
@@ -52,9 +54,10 @@ pub(super) fn compose(
     Ok(Arc::new(artifact))
 }
 
-/// The files that one step copies, by their paths in the artifact.
+/// The files that one step copies, by their paths in the artifact. `from` begins at the directory `top`.
 fn select(
     tree: &Tree,
+    top: &str,
     from: &str,
     step: &Value,
     artifact: &Tree,
@@ -68,13 +71,13 @@ fn select(
     let dropped = match from.strip_suffix("/**") {
         Some(folder) if folder == root => root,
         _ if from != root => "",
-        _ if is_folder || tree.is_folder(from) => split(from).0,
+        _ if is_folder || tree.is_folder(&join(top, from)) => split(from).0,
         _ => from,
     };
     let excluded = step.texts("exclude").into_iter().map(|one| glob(one, Wildcard::WithinFolder));
     let excluded = excluded.collect::<Built<Vec<_>>>()?;
     let mut files = Files::new();
-    for (name, blob) in tree.subtree(root, inputs)? {
+    for (name, blob) in tree.subtree(&join(top, root), inputs)? {
         let path = join(root, &name);
         let is_excluded = ancestors_and_root(&name)
             .filter(|one| !one.is_empty())

@@ -16,7 +16,7 @@ use crate::gitops::context::Context;
 use crate::gitops::failure::{Blame, Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::pattern::fixed_part;
-use crate::gitops::tree::Tree;
+use crate::gitops::tree::{Tree, join};
 use crate::gitops::value::{Fields, digest, plain};
 
 /// The API group and the kind of a generator.
@@ -106,9 +106,11 @@ fn artifacts_of(
         return name_artifacts(generator, home, &[Captures::new()]);
     }
     let (reference, pattern) = resolve_alias(generator.at("spec"), written, home)?;
-    let tree = source::files(context, by, &reference, fixed_part(pattern), inputs)?;
+    let (tree, root) =
+        source::files_with_root(context, by, &reference, fixed_part(pattern), inputs)?;
+    let pattern = &join(&root, pattern);
     // Each application asks, so the tree is searched only once.
-    let key = format!("{} {home} {}", tree.id, digest(generator));
+    let key = format!("{} {root} {home} {}", tree.id, digest(generator));
     let artifacts = context.engine.generator_runs.get_or(&key, || {
         let directories = match_directories(&tree, pattern)
             .ok_or_else(|| Failure::new(format!("{written} is not a valid pathPattern")))?;

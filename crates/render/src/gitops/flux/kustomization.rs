@@ -27,11 +27,9 @@ pub(in crate::gitops) fn build(
     let (engine, spec) = (context.engine, application.spec());
     let variables = variables(context, application, inputs);
     let path = locate("", spec.text("path").trim_start_matches('/'))?;
-    let (tree, path) = match source::pushed_path(context, application, &path, inputs) {
-        Some(own_path) => (Arc::clone(context.local), own_path),
-        None => (source::files(context, application, spec.at("sourceRef"), &path, inputs)?, path),
-    };
-    let tree = &tree;
+    let (tree, root) =
+        source::files_with_root(context, application, spec.at("sourceRef"), &path, inputs)?;
+    let (tree, path) = (&tree, join(&root, &path));
     let built = kustomize(
         context,
         application,

@@ -42,15 +42,29 @@ fn git_revision(spec: &Value) -> Revision<'_> {
     revision(spec, &["commit", "name", "semver", "tag", "branch"], "master")
 }
 
-/// Where this repository has the `path` of a Kustomization whose source is an artifact that Git does not
-/// define. Tools that bootstrap Flux push a directory above the entry point as that artifact.
-pub(super) fn pushed_path(
+/// The files of a source, and the directory in them at which its paths begin.
+pub(super) fn files_with_root(
     context: &Context<'_>,
     by: &Application,
+    reference: &Value,
+    path: &str,
+    inputs: &mut Inputs,
+) -> Built<(Arc<Tree>, String)> {
+    Ok(match pushed_directory(context, by, reference, path, inputs) {
+        Some(directory) => (Arc::clone(context.local), directory),
+        None => (files(context, by, reference, path, inputs)?, String::new()),
+    })
+}
+
+/// The directory of this repository that stands for an artifact which Git does not define, and that has
+/// `path`. Tools that bootstrap Flux push a directory above the entry point as that artifact.
+fn pushed_directory(
+    context: &Context<'_>,
+    by: &Application,
+    reference: &Value,
     path: &str,
     inputs: &mut Inputs,
 ) -> Option<String> {
-    let reference = by.spec().at("sourceRef");
     if !context.engine.setup.reads_more
         || [reference.text("kind"), reference.text("name")] != ["OCIRepository", "flux-system"]
         || path.is_empty()
@@ -58,9 +72,8 @@ pub(super) fn pushed_path(
     {
         return None;
     }
-    let entry_point = context.folder();
-    let places = ancestors_and_root(&entry_point).map(|above| join(above, path));
-    places.filter(|place| context.local.is_folder(place)).last()
+    let has_path = |above: &&str| context.local.contains(&join(above, path));
+    ancestors_and_root(&context.folder()).filter(has_path).last().map(str::to_owned)
 }
 
 /// The files of a source, of which the caller wants `path`.

@@ -121,11 +121,14 @@ fn check_quota(context: &RuleContext<'_>, out: &mut Findings) {
     let hard = |object| members(object, "/spec/hard").collect_map();
     let (before, after) = (hard(context.before()), hard(context.after()));
     let keys: BTreeSet<&str> = before.keys().chain(after.keys()).copied().collect();
-    let mut bounds = LimitChanges::default();
+    let (mut old_bounds, mut new_bounds) = (LimitChanges::default(), LimitChanges::default());
     for key in keys {
+        let bounds = if before.contains_key(key) { &mut old_bounds } else { &mut new_bounds };
         bounds.compare(key, [before.get(key).copied(), after.get(key).copied()], true);
     }
-    bounds.report("quota.hard", "new pods that exceed the quota are refused", out);
+    let says = "new pods that exceed the quota are refused";
+    old_bounds.report("quota.hard", says, out);
+    new_bounds.report("quota.added", says, out);
 }
 
 fn check_limit_range(context: &RuleContext<'_>, out: &mut Findings) {

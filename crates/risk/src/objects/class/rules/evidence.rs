@@ -118,7 +118,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "policy.ports-closed",
         ],
         Evidence::SelectsNothing => &["cilium.policy-deleted", "policy.narrowed"],
-        Evidence::WithinQuota => &["quota.hard", "resourcequota.create"],
+        Evidence::WithinQuota => &["quota.added", "quota.hard", "resourcequota.create"],
         Evidence::WithinRange => {
             &["kubernetes.default-limit-cut", "limitrange.create", "limits.range"]
         }
@@ -283,7 +283,7 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
         Evidence::PublicIssuer => format!("still comes from Let's Encrypt, and {witness} uses its production server"),
         Evidence::OwnRole => "only accounts of its own chart hold it".to_owned(),
         Evidence::NewNamespace | Evidence::NewInstallation => {
-            "applies only to a new namespace".to_owned()
+            "affects nothing that runs, unless its new namespace exists already".to_owned()
         }
         Evidence::SelectsNothing => "selected no workload of this directory".to_owned(),
         Evidence::WithinQuota => {

@@ -69,16 +69,15 @@ fn check_pod_security(context: &RuleContext<'_>, out: &mut Findings) {
     let key = |name: &str| format!("pod-security.kubernetes.io/{name}");
     let differs =
         |name: &str| label(context.before(), &key(name)) != label(context.after(), &key(name));
-    let all = ["enforce", "enforce-version", "audit", "audit-version", "warn", "warn-version"];
     if context.verb == ChangeKind::Create {
         return;
     }
-    if all.iter().any(|name| differs(name)) {
-        out.flag(
-            Flag::Admission,
-            "namespace.pod-security",
-            "changes the Pod Security level of its pods",
-        );
+    if ["enforce", "enforce-version"].into_iter().any(differs) {
+        let says = "changes the Pod Security level of its pods";
+        out.flag(Flag::Admission, "namespace.pod-security", says);
+    } else if ["audit", "audit-version", "warn", "warn-version"].into_iter().any(differs) {
+        let says = "changes which pods Pod Security logs or warns about, but admits the same";
+        out.flag(Flag::Admission, "namespace.pod-security", says);
     }
     let enforce = |object| pod_security_level(label(object, &key("enforce")));
     let (old, new) = (enforce(context.before()), enforce(context.after()));

@@ -247,7 +247,10 @@ fn gains_takeover(
         && name.is_some_and(|name| manages_group_of(before, verb, name));
     let deletes_one_volume = (group, resource, verb) == ("", "persistentvolumes", "delete")
         && name.is_some_and(is_known_name);
+    let ran_pods_already = makes_pods(group, resource)
+        && before.iter().any(|old| allows(old, "", "pods", "create", None));
     escalates(group, resource, verb)
+        && !ran_pods_already
         && !equivalent_verbs.iter().any(is_held)
         && !is_own_definition
         && !deletes_one_volume
@@ -291,6 +294,15 @@ fn allows_url(rule: &Value, url: &str, verb: &str) -> bool {
         && strings_at(rule, "/verbs").iter().any(|held| *held == "*" || *held == verb)
 }
 
+fn makes_pods(group: &str, resource: &str) -> bool {
+    matches!(
+        (group, resource),
+        ("", "replicationcontrollers")
+            | ("apps", "deployments" | "statefulsets" | "daemonsets" | "replicasets")
+            | ("batch", "jobs" | "cronjobs")
+    )
+}
+
 /// Whether a permission allows privilege escalation through pods, Secrets, roles or the API itself.
 fn escalates(group: &str, resource: &str, verb: &str) -> bool {
     let reads = matches!(verb, "get" | "list" | "watch");
@@ -318,13 +330,12 @@ fn escalates(group: &str, resource: &str, verb: &str) -> bool {
     match (group, resource) {
         ("", "pods") => verb == "create",
         ("", "pods/exec" | "pods/attach" | "pods/portforward") => matches!(verb, "create" | "get"),
-        ("", "pods/ephemeralcontainers" | "replicationcontrollers") => makes,
+        ("", "pods/ephemeralcontainers") => makes,
         ("", "serviceaccounts/token") => verb == "create",
         ("", "secrets") => matches!(verb, "get" | "list" | "watch"),
         ("", "nodes/proxy") => true,
         ("", "nodes" | "nodes/status" | "persistentvolumes" | "namespaces") => writes,
-        ("apps", "deployments" | "statefulsets" | "daemonsets" | "replicasets")
-        | ("batch", "jobs" | "cronjobs") => makes,
+        _ if makes_pods(group, resource) => makes,
         ("rbac.authorization.k8s.io", _) => writes,
         ("admissionregistration.k8s.io" | "apiregistration.k8s.io" | "apiextensions.k8s.io", _) => {
             writes
@@ -365,6 +376,14 @@ mod tests {
         for (resource, is_takeover) in [("pods", false), ("secrets", true), ("*", true)] {
             assert_eq!(gains_takeover(&[], "*", resource, "get", None), is_takeover, "{resource}");
         }
+    }
+
+    #[test]
+    fn who_may_create_pods_gains_no_takeover_by_workloads() {
+        let pods = |verb| [json!({"apiGroups": [""], "resources": ["pods"], "verbs": [verb]})];
+        assert!(gains_takeover(&pods("get"), "batch", "jobs", "create", None));
+        assert!(!gains_takeover(&pods("create"), "batch", "jobs", "create", None));
+        assert!(gains_takeover(&pods("create"), "", "secrets", "list", None));
     }
 
     #[test]

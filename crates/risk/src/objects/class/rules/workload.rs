@@ -20,6 +20,9 @@ use crate::objects::object_fields::{
     resolve_int_or_percent, text,
 };
 
+const UNKNOWN_NUMBER_RESTARTS: &str =
+    "restarts its pods, perhaps all at once, since their number is not known";
+
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     let Some(workload) = Workload::from_kind(context.group(), context.kind()) else { return };
     if check_owned_replica_set(context, workload, out) {
@@ -229,10 +232,14 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     let least = context.declared().and_then(|size| i64::try_from(size.min?).ok());
     let is_kept_up = after.pointer("/spec/replicas").is_none()
         && least.is_some_and(|pods| pods > 1 && !stops_all(pods));
-    if stops_all(n) && !is_kept_up {
-        add_full_stop(context, n, ROLLOUT_RULE, out);
-    } else {
+    // A rolling update without a number of pods suggests that something else sets it, as for CoreDNS.
+    let is_sized_elsewhere = !recreate && n == 1 && after.pointer("/spec/replicas").is_none();
+    if !stops_all(n) || is_kept_up {
         out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
+    } else if is_sized_elsewhere {
+        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, UNKNOWN_NUMBER_RESTARTS);
+    } else {
+        add_full_stop(context, n, ROLLOUT_RULE, out);
     }
 }
 
@@ -244,8 +251,7 @@ pub(super) fn add_full_stop(context: &RuleContext<'_>, pods: i64, rule: &str, ou
     if pods == 1 && !is_autoscaled && number(context.before(), "/spec/replicas") == Some(0) {
         out.add(DISRUPTIVE, CERTAIN, rule, "starts a pod, after it had none");
     } else if has_unknown_replicas(context.after()) || (pods == 1 && is_autoscaled) {
-        let says = "restarts its pods, perhaps all at once, since their number is not known";
-        out.add(DISRUPTIVE, CERTAIN, rule, says);
+        out.add(DISRUPTIVE, CERTAIN, rule, UNKNOWN_NUMBER_RESTARTS);
     } else if pods == 1 {
         out.add(DISRUPTIVE, CERTAIN, rule, ONLY_POD_DOWN);
     } else {
