@@ -27,6 +27,7 @@ mod release;
 mod removal_claims;
 mod removed_plans;
 mod rules;
+mod secret_generators;
 mod source_change;
 mod source_secrets;
 mod sources;

@@ -1,6 +1,6 @@
 //! Finds what the diff of a source must not copy into a plan.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
@@ -8,9 +8,8 @@ use countersign_core::document::ids::Digest;
 use countersign_manifest::cloudformation_tags::Dialect;
 use countersign_manifest::document::effect::SourceScope;
 use countersign_manifest::document::json::walk;
-use countersign_manifest::kustomization::{first_document, generator_inputs, resolve, split};
+use countersign_manifest::kustomization::split;
 use countersign_manifest::mask::SECRET_DATA_FIELDS;
-use countersign_manifest::object::is_kustomization_name;
 use countersign_manifest::read::Document;
 use countersign_manifest::{Limits, read, secret_values};
 use countersign_project::config::Config;
@@ -20,15 +19,13 @@ use countersign_render::gitops;
 use regex::{Captures, Regex};
 use serde_json::Value;
 
-use super::text_change::read_contents;
+use super::secret_generators::GENERATOR;
 use super::{ChangeSet, RequestError, WorkTree};
 
 /// Begins each value that SOPS encrypts.
 pub(super) const CIPHERTEXT_START: &str = "ENC[AES256_GCM,";
-const GENERATOR: &str = "secretGenerator";
 /// A shorter value is a part of many others by chance.
 const MIN_LENGTH_OF_PART: usize = 4;
-const KUSTOMIZATIONS: [&str; 3] = ["*kustomization.yaml", "*kustomization.yml", "*Kustomization"];
 
 impl ChangeSet {
     /// What either side of the change declares secret.
@@ -60,50 +57,6 @@ impl ChangeSet {
             declared.add_module_code(&String::from_utf8_lossy(code));
         }
         Ok(declared)
-    }
-
-    /// The values in the edited files that a `secretGenerator` reads. A build that fails shows none of them.
-    fn generator_values(
-        &self,
-        tree: &WorkTree,
-        config: &Config,
-    ) -> Result<Vec<String>, RequestError> {
-        let mut inputs = BTreeMap::new();
-        let mut edited_names = self.differences.iter().map(|file| split(&file.path).1);
-        let old_side = edited_names.any(is_kustomization_name).then_some(&self.before);
-        for side in old_side.into_iter().chain([&self.after]) {
-            let limit = config.limits.max_read_bytes();
-            let found = tree.repository().texts_with(side, &KUSTOMIZATIONS, &[GENERATOR], limit)?;
-            for (path, text) in found {
-                // Nobody signs such a file, so it must not hide the diffs of others.
-                if config.not_deployed.matches(&path, false) || tree.is_exempt(&path, config) {
-                    continue;
-                }
-                let Ok(Some(kustomization)) = first_document(text.as_bytes()) else { continue };
-                for input in generator_inputs(&kustomization, GENERATOR) {
-                    let file = resolve(split(&path).0, input.path);
-                    inputs.extend(file.map(|file| (file, input.has_variables)));
-                }
-            }
-        }
-        let mut edited = self.differences.clone();
-        edited.retain(|file| inputs.contains_key(&file.path));
-        let mut values = Vec::new();
-        if edited.is_empty() {
-            return Ok(values);
-        }
-        for (file, sides) in edited.iter().zip(read_contents(tree, &edited, config)?) {
-            for text in sides.iter().flatten().map(|bytes| String::from_utf8_lossy(bytes)) {
-                if inputs.get(&file.path) == Some(&true) {
-                    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-                    values
-                        .extend(lines.filter_map(|line| Some(line.split_once('=')?.1.to_owned())));
-                } else {
-                    values.push(text.into_owned());
-                }
-            }
-        }
-        Ok(values)
     }
 
     /// A target that cannot be built is signed as whole texts, which cannot be masked. So a file with

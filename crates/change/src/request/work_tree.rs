@@ -1,12 +1,14 @@
 //! The Git checkout that a project is in.
 
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 
 use countersign_project::config::Config;
 use countersign_project::git::{Edit, GitEnvironment, ObjectId, Repository, WorkTreeLocation};
 use countersign_verify::records::{CHANGE_FILE, PLAN_FILE};
 
 use super::error::RequestError;
+use super::secret_generators::LastSearch;
 
 /// The Git checkout that contains a project.
 #[derive(Clone, Debug)]
@@ -15,6 +17,7 @@ pub struct WorkTree {
     top: PathBuf,
     /// The project's path relative to the root of the checkout.
     prefix: String,
+    pub(super) last_search: Arc<Mutex<Option<LastSearch>>>,
 }
 
 impl WorkTree {
@@ -27,7 +30,7 @@ impl WorkTree {
         let WorkTreeLocation { top, prefix } =
             within.ok_or_else(|| RequestError::NoCheckout(project.to_owned()))?;
         let repository = Repository::open(&top, environment.clone())?;
-        Ok(Self { repository, top, prefix })
+        Ok(Self { repository, top, prefix, last_search: Arc::default() })
     }
 
     /// The same checkout, with another time limit for each run of Git.
