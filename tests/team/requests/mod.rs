@@ -37,6 +37,7 @@ pub(crate) mod team;
 mod unbuilt;
 mod unapplied;
 mod waiting;
+mod walks;
 mod without_render;
 
 use std::path::{Path, PathBuf};
