@@ -72,6 +72,7 @@ fn an_artifact_that_git_does_not_define_is_a_directory_above_the_cluster() {
     let team = without_project(&[
         ("k8s/clusters/prod/app.yaml", &FLUX.replace("GitRepository", "OCIRepository")),
         ("k8s/app/web.yaml", WEB),
+        ("app", "#!/bin/sh\n"),
     ]);
     let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' k8s/app/web.yaml");
     assert!(text.starts_with("OUTAGE") && !text.contains("ot rendered"), "{text}");
@@ -94,6 +95,7 @@ spec: {interval: 1h, prune: true, path: ./app, sourceRef: {kind: ExternalArtifac
         ("k8s/app/generator.yaml", generator),
         ("k8s/app/web.yaml", user),
         ("k8s/apps/web/manifests/web.yaml", WEB),
+        ("apps/readme.md", "Another directory of that name.\n"),
     ]);
     let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' k8s/apps/web/manifests/web.yaml");
     assert!(text.starts_with("OUTAGE") && !text.contains("ot rendered"), "{text}");

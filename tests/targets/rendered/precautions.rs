@@ -196,8 +196,13 @@ fn a_deleted_namespace_surely_loses_data_only_with_a_claim() {
 #[test]
 fn a_quota_for_a_further_resource_is_an_alarm_only_if_the_workloads_do_not_fit() {
     let quota = "apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: all, namespace: shop}\n\
-        spec: {hard: {secrets: '9'}}\n";
-    for (limit, is_alarm) in [("requests.example.org\\/gpu: 4", false), ("pods: 0", true)] {
+        spec: {hard: {secrets: '9', memory: 9Gi}}\n";
+    for (limit, is_alarm) in [
+        ("requests.example.org\\/gpu: 4", false),
+        ("requests.example.org\\/gpu: 0", true),
+        ("requests.memory: 1Gi", true),
+        ("limits.cpu: 9", true),
+    ] {
         let team = without_project(&[("app/quota.yaml", quota), ("app/web.yaml", WEB)]);
         let text = review(&team, &format!("sed -i 's/secrets/{limit}, secrets/' app/quota.yaml"));
         assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");

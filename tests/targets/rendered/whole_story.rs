@@ -186,3 +186,12 @@ fn a_rolling_update_without_a_number_of_pods_is_not_said_to_have_only_one() {
         assert_eq!(text.contains("its only pod"), has_one, "{text}");
     }
 }
+
+#[test]
+fn workloads_with_an_unknown_number_of_pods_are_counted_as_restarting() {
+    let named = |name| super::nothing_invented::WEB.replace("name: web", &format!("name: {name}"));
+    let workloads = ["a", "b", "c", "d", "e", "f"].map(named).join("---\n");
+    let team = without_project(&[("app/all.yaml", &workloads)]);
+    let text = review(&team, "sed -i s/web:1.0/web:1.1/ app/all.yaml");
+    assert!(text.contains("6 workloads restart"), "{text}");
+}

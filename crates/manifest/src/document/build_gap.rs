@@ -119,7 +119,7 @@ impl<'r> BuildGap<'r> {
         })
     }
 
-    /// Whether, beside downloads, it only lacks ConfigMaps or Secrets, without which it is still built.
+    /// Whether, beside downloads, it only lacks ConfigMaps or Secrets, which a build can do without.
     pub fn only_lacks_values(&self) -> bool {
         self.reasons_beyond(&[]).into_iter().all(|reason| {
             GapCause::of(reason) == Some(GapCause::NotInGit)

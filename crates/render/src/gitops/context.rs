@@ -55,8 +55,8 @@ pub(super) struct Context<'c> {
     /// Without one, every application is built.
     pub(super) outline: Option<Outline<'c>>,
     pub(super) capabilities: Capabilities,
-    /// The sources that the Kustomizations of the entry point name.
-    root_sources: BTreeSet<Key>,
+    /// The sources that the Kustomizations of the entry point name, each with the longest of their paths.
+    root_sources: BTreeMap<Key, String>,
     /// The result of the previous pass.
     previous: Index,
     current: Index,
@@ -76,7 +76,7 @@ impl<'c> Context<'c> {
             new_root: None,
             outline: None,
             capabilities,
-            root_sources: BTreeSet::new(),
+            root_sources: BTreeMap::new(),
             previous,
             current,
             answers,
@@ -107,18 +107,19 @@ impl<'c> Context<'c> {
             for one in all.filter(|one| Kind::of(one) == Some(Kind::Kustomization)) {
                 let source = one.at("spec/sourceRef");
                 let namespace = source.text_or("namespace", one.text("metadata/namespace"));
-                self.root_sources.insert(key([
-                    source.text("kind"),
-                    namespace,
-                    source.text("name"),
-                ]));
+                let key = key([source.text("kind"), namespace, source.text("name")]);
+                let (longest, path) =
+                    (self.root_sources.entry(key).or_default(), one.text("spec/path"));
+                if path.len() > longest.len() {
+                    *longest = path.to_owned();
+                }
             }
         }
     }
 
-    /// Whether a Kustomization of the entry point has the same source.
-    pub(super) fn is_source_of_root(&self, by: &Application, reference: &Value) -> bool {
-        self.root_sources.contains(&key_of(by, reference))
+    /// The `path` of a Kustomization of the entry point that has the same source, if there is one.
+    pub(super) fn path_in_root_source(&self, by: &Application, reference: &Value) -> Option<&str> {
+        self.root_sources.get(&key_of(by, reference)).map(String::as_str)
     }
 
     /// Ends a pass. Returns whether every lookup saw what is deployed in the end.

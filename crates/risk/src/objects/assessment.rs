@@ -117,6 +117,10 @@ pub(crate) const RELAXED_RULE: &str = "pod.relaxed";
 /// The explanation of a rolling restart.
 pub(crate) const RESTARTS_PODS: &str = "restarts its pods";
 
+/// The explanation of a restart that may stop all pods of a workload.
+pub(crate) const UNKNOWN_NUMBER_RESTARTS: &str =
+    "restarts its pods, perhaps all at once, since their number is not known";
+
 /// The rule for what an edit of its template does to the pods of a workload.
 pub const ROLLOUT_RULE: &str = "workload.rolls";
 
@@ -219,9 +223,11 @@ impl Assessment {
         self.reasons.iter().any(|reason| reason.rule == RELAXED_RULE)
     }
 
-    /// Whether a workload replaces its pods one after another.
+    /// Whether a workload replaces its pods, and is not known to be down meanwhile.
     pub fn restarts_pods(&self) -> bool {
-        self.reasons.iter().any(|reason| reason.says == RESTARTS_PODS)
+        self.reasons
+            .iter()
+            .any(|reason| [RESTARTS_PODS, UNKNOWN_NUMBER_RESTARTS].contains(&reason.says.as_str()))
     }
 
     /// Whether the class leaves out a restart that only objects which were not read could show.

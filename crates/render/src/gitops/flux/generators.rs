@@ -16,7 +16,7 @@ use crate::gitops::context::Context;
 use crate::gitops::failure::{Blame, Built, Failure};
 use crate::gitops::inputs::Inputs;
 use crate::gitops::pattern::fixed_part;
-use crate::gitops::tree::{Tree, join};
+use crate::gitops::tree::Tree;
 use crate::gitops::value::{Fields, digest, plain};
 
 /// The API group and the kind of a generator.
@@ -108,7 +108,7 @@ fn artifacts_of(
     let (reference, pattern) = resolve_alias(generator.at("spec"), written, home)?;
     let (tree, root) =
         source::files_with_root(context, by, &reference, fixed_part(pattern), inputs)?;
-    let pattern = &join(&root, pattern);
+    let pattern = &if root.is_empty() { pattern.to_owned() } else { format!("{root}/{pattern}") };
     // Each application asks, so the tree is searched only once.
     let key = format!("{} {root} {home} {}", tree.id, digest(generator));
     let artifacts = context.engine.generator_runs.get_or(&key, || {

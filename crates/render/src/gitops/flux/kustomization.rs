@@ -27,9 +27,13 @@ pub(in crate::gitops) fn build(
     let (engine, spec) = (context.engine, application.spec());
     let variables = variables(context, application, inputs);
     let path = locate("", spec.text("path").trim_start_matches('/'))?;
-    let (tree, root) =
-        source::files_with_root(context, application, spec.at("sourceRef"), &path, inputs)?;
-    let (tree, path) = (&tree, join(&root, &path));
+    let reference = spec.at("sourceRef");
+    let (tree, path) =
+        match source::pushed_directory(context, application, reference, &path, inputs) {
+            Some(directory) => (Arc::clone(context.local), join(&directory, &path)),
+            None => (source::files(context, application, reference, &path, inputs)?, path),
+        };
+    let tree = &tree;
     let built = kustomize(
         context,
         application,

@@ -42,7 +42,8 @@ fn git_revision(spec: &Value) -> Revision<'_> {
     revision(spec, &["commit", "name", "semver", "tag", "branch"], "master")
 }
 
-/// The files of a source, and the directory in them at which its paths begin.
+/// The files of a generator's source, and the directory in them at which its paths begin. All its paths
+/// begin at the same one, which a Kustomization of the entry point shows.
 pub(super) fn files_with_root(
     context: &Context<'_>,
     by: &Application,
@@ -50,7 +51,9 @@ pub(super) fn files_with_root(
     path: &str,
     inputs: &mut Inputs,
 ) -> Built<(Arc<Tree>, String)> {
-    Ok(match pushed_directory(context, by, reference, path, inputs) {
+    let known = context.path_in_root_source(by, reference).unwrap_or_default();
+    let known = locate("", known.trim_start_matches('/')).unwrap_or_default();
+    Ok(match pushed_directory(context, by, reference, &known, inputs) {
         Some(directory) => (Arc::clone(context.local), directory),
         None => (files(context, by, reference, path, inputs)?, String::new()),
     })
@@ -58,7 +61,7 @@ pub(super) fn files_with_root(
 
 /// The directory of this repository that stands for an artifact which Git does not define, and that has
 /// `path`. Tools that bootstrap Flux push a directory above the entry point as that artifact.
-fn pushed_directory(
+pub(super) fn pushed_directory(
     context: &Context<'_>,
     by: &Application,
     reference: &Value,
@@ -72,7 +75,7 @@ fn pushed_directory(
     {
         return None;
     }
-    let has_path = |above: &&str| context.local.contains(&join(above, path));
+    let has_path = |above: &&str| context.local.is_folder(&join(above, path));
     ancestors_and_root(&context.folder()).filter(has_path).last().map(str::to_owned)
 }
 
@@ -95,7 +98,7 @@ pub(super) fn files(
     let is_first_source = || {
         reference.text("name") == "flux-system"
             || by.parent == Some(0)
-            || (engine.setup.reads_more && context.is_source_of_root(by, reference))
+            || (engine.setup.reads_more && context.path_in_root_source(by, reference).is_some())
     };
     if deployed.is_none() && kind == "GitRepository" && is_first_source() {
         return artifact(engine, context.local, &Value::Null, inputs);

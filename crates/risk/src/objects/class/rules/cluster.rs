@@ -123,7 +123,12 @@ fn check_quota(context: &RuleContext<'_>, out: &mut Findings) {
     let keys: BTreeSet<&str> = before.keys().chain(after.keys()).copied().collect();
     let (mut old_bounds, mut new_bounds) = (LimitChanges::default(), LimitChanges::default());
     for key in keys {
-        let bounds = if before.contains_key(key) { &mut old_bounds } else { &mut new_bounds };
+        // `cpu` and `requests.cpu` are one resource, and nothing fits into 0.
+        let is_same =
+            |old: &&str| old.trim_start_matches("requests.") == key.trim_start_matches("requests.");
+        let is_ban = after.get(key).and_then(|hard| quantity_in_nanos(hard)) == Some(0);
+        let bounds =
+            if is_ban || before.keys().any(is_same) { &mut old_bounds } else { &mut new_bounds };
         bounds.compare(key, [before.get(key).copied(), after.get(key).copied()], true);
     }
     let says = "new pods that exceed the quota are refused";

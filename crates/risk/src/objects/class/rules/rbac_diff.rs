@@ -247,7 +247,8 @@ fn gains_takeover(
         && name.is_some_and(|name| manages_group_of(before, verb, name));
     let deletes_one_volume = (group, resource, verb) == ("", "persistentvolumes", "delete")
         && name.is_some_and(is_known_name);
-    let ran_pods_already = makes_pods(group, resource)
+    let ran_pods_already = verb == "create"
+        && makes_pods(group, resource)
         && before.iter().any(|old| allows(old, "", "pods", "create", None));
     escalates(group, resource, verb)
         && !ran_pods_already
@@ -383,6 +384,7 @@ mod tests {
         let pods = |verb| [json!({"apiGroups": [""], "resources": ["pods"], "verbs": [verb]})];
         assert!(gains_takeover(&pods("get"), "batch", "jobs", "create", None));
         assert!(!gains_takeover(&pods("create"), "batch", "jobs", "create", None));
+        assert!(gains_takeover(&pods("create"), "apps", "deployments", "patch", None));
         assert!(gains_takeover(&pods("create"), "", "secrets", "list", None));
     }
 

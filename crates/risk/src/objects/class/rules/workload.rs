@@ -8,7 +8,9 @@ use countersign_manifest::document::operation::Propagation;
 use countersign_manifest::subset::quantity_in_nanos;
 use serde_json::Value;
 
-use crate::objects::assessment::{ONLY_POD_DOWN, RESTARTS_PODS, ROLLOUT_RULE, ROLLOUTS_UNREAD};
+use crate::objects::assessment::{
+    ONLY_POD_DOWN, RESTARTS_PODS, ROLLOUT_RULE, ROLLOUTS_UNREAD, UNKNOWN_NUMBER_RESTARTS,
+};
 use crate::objects::class::aliases::{
     ADDITIVE, CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN,
 };
@@ -19,9 +21,6 @@ use crate::objects::object_fields::{
     Workload, controller, declared_pods, has_unknown_replicas, is_true_at, list, members, number,
     resolve_int_or_percent, text,
 };
-
-const UNKNOWN_NUMBER_RESTARTS: &str =
-    "restarts its pods, perhaps all at once, since their number is not known";
 
 pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
     let Some(workload) = Workload::from_kind(context.group(), context.kind()) else { return };
@@ -232,14 +231,10 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
     let least = context.declared().and_then(|size| i64::try_from(size.min?).ok());
     let is_kept_up = after.pointer("/spec/replicas").is_none()
         && least.is_some_and(|pods| pods > 1 && !stops_all(pods));
-    // A rolling update without a number of pods suggests that something else sets it, as for CoreDNS.
-    let is_sized_elsewhere = !recreate && n == 1 && after.pointer("/spec/replicas").is_none();
-    if !stops_all(n) || is_kept_up {
-        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
-    } else if is_sized_elsewhere {
-        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, UNKNOWN_NUMBER_RESTARTS);
-    } else {
+    if stops_all(n) && !is_kept_up {
         add_full_stop(context, n, ROLLOUT_RULE, out);
+    } else {
+        out.add(DISRUPTIVE, CERTAIN, ROLLOUT_RULE, RESTARTS_PODS);
     }
 }
 
@@ -248,9 +243,14 @@ fn check_deployment_rollout(context: &RuleContext<'_>, out: &mut Findings) {
 pub(super) fn add_full_stop(context: &RuleContext<'_>, pods: i64, rule: &str, out: &mut Findings) {
     let mut scalers = context.incoming(edge_types::SCALES);
     let is_autoscaled = scalers.any(|edge| edge.from.kind != "VerticalPodAutoscaler");
+    // A rolling update without a number of pods suggests that something else sets it, as for CoreDNS.
+    let is_sized_elsewhere = context.after().pointer("/spec/strategy/rollingUpdate").is_some()
+        && context.after().pointer("/spec/replicas").is_none();
     if pods == 1 && !is_autoscaled && number(context.before(), "/spec/replicas") == Some(0) {
         out.add(DISRUPTIVE, CERTAIN, rule, "starts a pod, after it had none");
-    } else if has_unknown_replicas(context.after()) || (pods == 1 && is_autoscaled) {
+    } else if has_unknown_replicas(context.after())
+        || (pods == 1 && (is_autoscaled || is_sized_elsewhere))
+    {
         out.add(DISRUPTIVE, CERTAIN, rule, UNKNOWN_NUMBER_RESTARTS);
     } else if pods == 1 {
         out.add(DISRUPTIVE, CERTAIN, rule, ONLY_POD_DOWN);
