@@ -121,7 +121,8 @@ fn only_a_single_running_pod_is_said_to_be_down() {
     let scaler = "---\napiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: web, namespace: shop}\n\
         spec: {minReplicas: 2, maxReplicas: 4, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}\n";
     for (more, says) in [
-        ("", "its only pod is down"),
+        ("  replicas: 1\n", "its only pod is down"),
+        ("", "their number is not known"),
         ("  replicas: 0\n", "starts a pod"),
         (scaler, "restarts its pods\n"),
     ] {
