@@ -52,12 +52,12 @@ fn only_a_template_that_has_asked_the_cluster_is_excused() {
         for files in [&files[..4], &files[..]] {
             let team = without_project(files);
             team.write("chart/templates/new.yaml", &template);
-            let text = team.ok(&with_programs("cs -q diff || true"));
+            let (code, text) = team.run(&with_programs("cs -q diff --fail-on data-loss"));
             let words =
                 Vec::from_iter(text.split_whitespace().filter(|word| *word != ">")).join(" ");
             assert_eq!(text.starts_with("BROKEN"), is_broken, "{text}");
             assert_eq!(words.contains("may need a cluster"), !is_broken, "{text}");
-            assert_ne!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 0, "{text}");
+            assert_ne!(code, 0, "{text}");
         }
     }
 }
