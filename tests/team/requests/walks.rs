@@ -32,9 +32,12 @@ fn a_generator_hides_its_values_from_the_commit_that_adds_it_to_the_one_that_rem
 
 #[test]
 fn an_audit_starts_no_process_for_each_commit() {
-    let team = Team::new("", &[]);
+    let team = Team::new("", &[("app/kustomization.yaml", "resources: []\n")]);
     let count = "git switch -q main
-        for _ in $(seq $COMMITS); do echo '# More' >> manifests/a.yaml; save; done; git push -q origin main
+        for _ in $(seq $COMMITS); do
+            echo '# More' | tee -a manifests/a.yaml >> app/kustomization.yaml; save
+        done
+        git push -q origin main
         mkdir -p ../bin; : > ../runs
         printf '#!/bin/sh\\necho >> %s\\nexec %s \"$@\"\\n' \"$PWD/../runs\" $(command -v git) > ../bin/git
         chmod +x ../bin/git; PATH=$PWD/../bin:$PATH $PROGRAM audit >/dev/null 2>&1 || [ $? = 11 ]

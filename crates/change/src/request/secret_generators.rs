@@ -13,15 +13,18 @@ use super::{ChangeSet, RequestError, WorkTree};
 pub(super) const GENERATOR: &str = "secretGenerator";
 const KUSTOMIZATIONS: [&str; 3] = ["*kustomization.yaml", "*kustomization.yml", "*Kustomization"];
 
-/// Paths with their texts.
-type Kustomizations = Arc<[(String, String)]>;
+/// The texts of the kustomizations with a generator, by path.
+type Kustomizations = Arc<BTreeMap<String, String>>;
 
-/// The kustomizations with a generator that both sides of a change have. A search reads all trees of a commit,
-/// so a walk through history passes this on from one change to the next.
-#[derive(Debug)]
-pub(super) struct LastSearch {
-    sides: [ObjectId; 2],
-    found: Kustomizations,
+/// What both sides of a change have. A search reads all trees of a commit, so a walk through history passes
+/// this on from one change to the next.
+#[derive(Debug, Default)]
+pub(super) struct LastSearch(Vec<(ObjectId, Kustomizations)>);
+
+impl LastSearch {
+    fn of(&self, side: &ObjectId) -> Option<Kustomizations> {
+        self.0.iter().find(|(searched, _)| searched == side).map(|(_, found)| Arc::clone(found))
+    }
 }
 
 impl ChangeSet {
@@ -32,7 +35,9 @@ impl ChangeSet {
         config: &Config,
     ) -> Result<Vec<String>, RequestError> {
         let mut inputs = BTreeMap::new();
-        for (path, text) in self.kustomizations_with_generators(tree, config)?.iter() {
+        let [old, new] = self.kustomizations_with_generators(tree, config)?;
+        let edited = new.iter().filter(|(path, text)| old.get(*path) != Some(text));
+        for (path, text) in old.iter().chain(edited) {
             // Nobody signs such a file, so it must not hide the diffs of others.
             if config.not_deployed.matches(path, false) || tree.is_exempt(path, config) {
                 continue;
@@ -63,29 +68,41 @@ impl ChangeSet {
         Ok(values)
     }
 
-    /// Those of either side.
+    /// Those before and after the change.
     fn kustomizations_with_generators(
         &self,
         tree: &WorkTree,
         config: &Config,
-    ) -> Result<Kustomizations, RequestError> {
-        let limit = config.limits.max_read_bytes();
-        let search =
-            |side| tree.repository().texts_with(side, &KUSTOMIZATIONS, &[GENERATOR], limit);
-        let is_searched = |path: &str| {
-            KUSTOMIZATIONS.iter().any(|pattern| path.ends_with(pattern.trim_start_matches('*')))
-        };
-        if self.differences.iter().any(|file| is_searched(&file.path)) {
-            return Ok([search(&self.before)?, search(&self.after)?].concat().into());
-        }
-        let sides = [self.before.clone(), self.after.clone()];
+    ) -> Result<[Kustomizations; 2], RequestError> {
         let mut last = tree.last_search.lock().unwrap_or_else(PoisonError::into_inner);
-        let found =
-            match last.take().filter(|last| sides.iter().any(|side| last.sides.contains(side))) {
-                Some(last) => last.found,
-                None => search(&self.after)?.into(),
-            };
-        *last = Some(LastSearch { sides, found: Arc::clone(&found) });
-        Ok(found)
+        let either_side = match last.of(&self.before).or_else(|| last.of(&self.after)) {
+            Some(found) => found,
+            None => {
+                let (repository, limit) = (tree.repository(), config.limits.max_read_bytes());
+                let found =
+                    repository.texts_with(&self.after, &KUSTOMIZATIONS, &[GENERATOR], limit)?;
+                Arc::new(found.into_iter().collect())
+            }
+        };
+        // The two sides differ only in the edited files.
+        let mut sides = [Arc::clone(&either_side), either_side];
+        let mut edited = self.differences.clone();
+        edited.retain(|file| is_searched(&file.path));
+        for (file, contents) in edited.iter().zip(read_contents(tree, &edited, config)?) {
+            for (side, bytes) in sides.iter_mut().zip(contents) {
+                let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned();
+                if text.contains(GENERATOR) {
+                    Arc::make_mut(side).insert(file.path.clone(), text);
+                } else if side.contains_key(&file.path) {
+                    Arc::make_mut(side).remove(&file.path);
+                }
+            }
+        }
+        last.0 = [self.before.clone(), self.after.clone()].into_iter().zip(sides.clone()).collect();
+        Ok(sides)
     }
+}
+
+fn is_searched(path: &str) -> bool {
+    KUSTOMIZATIONS.iter().any(|pattern| path.ends_with(pattern.trim_start_matches('*')))
 }

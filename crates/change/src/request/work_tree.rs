@@ -17,7 +17,7 @@ pub struct WorkTree {
     top: PathBuf,
     /// The project's path relative to the root of the checkout.
     prefix: String,
-    pub(super) last_search: Arc<Mutex<Option<LastSearch>>>,
+    pub(super) last_search: Arc<Mutex<LastSearch>>,
 }
 
 impl WorkTree {
