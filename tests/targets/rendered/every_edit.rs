@@ -344,7 +344,33 @@ sops:\n  age:\n    - recipient: age1first\n";
     let team = without_project(&[("app/a.yaml", &config_map("a")), ("vault/db.yaml", file)]);
     let text = review(&team, "sed -i 's/first/second/; s/b2xk/bmV3/' vault/db.yaml");
     assert!(text.contains("+    - recipient: age1second"), "{text}");
-    assert!(text.contains("+password: (encrypted ") && !text.contains("bmV3"), "{text}");
+    assert!(text.contains("+password: ENC[") && !text.contains("bmV3"), "{text}");
+}
+
+#[test]
+fn an_unrendered_secret_of_sops_shows_its_keys_unless_a_value_is_in_clear_text() {
+    let value = "ENC[AES256_GCM,data:b2xk,iv:aXY=,tag:dGFn,type:str]";
+    let file = format!(
+        "apiVersion: v1\nkind: Secret\nmetadata:\n  # Was Autumn-mule\n  name: db\nstringData:\n  user: {value}\nsops:\n  pgp:\n    - enc: |-\n        \
+        -----BEGIN PGP MESSAGE-----\n\n        hQIMA8g2\n        -----END PGP MESSAGE-----\n"
+    );
+    let team = without_project(&[
+        ("cluster/app.yaml", FLUX),
+        ("app/a.yaml", &config_map("a")),
+        ("vault/db.yaml", &file),
+    ]);
+    let text =
+        review(&team, &format!("sed -i '/user:/a\\  token: {value}\ns/A8g2/B9h3/' vault/db.yaml"));
+    assert!(text.contains("+  token: ENC[") && !text.contains("hQIM"), "{text}");
+    assert!(!text.contains("Autumn"), "{text}");
+    for edit in [
+        "/user:/a\\  other: Autumn-mule",
+        "/name: db/a\\  annotations: {applied: Autumn-mule}",
+        "1i# Autumn-mule",
+    ] {
+        let text = review(&team, &format!("git checkout -q .; sed -i '{edit}' vault/db.yaml"));
+        assert!(text.contains("vault/") && !text.contains("Autumn"), "{text}");
+    }
 }
 
 #[test]

@@ -14,6 +14,8 @@ use super::source_secrets::{CIPHERTEXT_START, Secrecy, is_secret_as_a_whole, sho
 
 /// The search for an edited duplicate key reads a file once for each.
 const MAX_DUPLICATES: usize = 20;
+/// The fields of a Secret that SOPS must leave in clear text for Kustomize.
+const PUBLIC_FIELDS: [&str; 4] = ["apiVersion:", "kind:", "metadata:", "type:"];
 
 /// How the edits of one change are written.
 #[derive(Debug, Default)]
@@ -133,11 +135,17 @@ impl SourceChange {
     pub fn without_ciphertext(self) -> Self {
         let Some([before, after]) = self.texts() else { return self };
         let has_ciphertext = before.contains(CIPHERTEXT_START) || after.contains(CIPHERTEXT_START);
-        if !has_ciphertext || has_clear_value(before) || has_clear_value(after) {
+        // A comment in clear text may have a secret. It is left out, so it must not be edited.
+        let keeps_comments = before.is_empty()
+            || after.is_empty()
+            || before.lines().filter(is_clear_comment).eq(after.lines().filter(is_clear_comment));
+        if !has_ciphertext || !keeps_comments || has_clear_value(before) || has_clear_value(after) {
             return self;
         }
         let shorten = |version: &Option<Version>, text: &str| {
-            Some(Version { kind: version.as_ref()?.kind, bytes: shorten_ciphertext(text).into() })
+            let hide = |line| if is_clear_comment(&line) { "# (hidden)\n" } else { line };
+            let text: String = text.split_inclusive('\n').map(hide).collect();
+            Some(Version { kind: version.as_ref()?.kind, bytes: shorten_ciphertext(&text).into() })
         };
         let versions = PathChange {
             path: self.path.clone(),
@@ -157,19 +165,33 @@ impl SourceChange {
     }
 }
 
-/// Whether a file of SOPS has a value or a comment that is not encrypted, and may be a secret by mistake.
+fn is_clear_comment(line: &&str) -> bool {
+    line.trim_start().strip_prefix('#').is_some_and(|text| !text.starts_with(CIPHERTEXT_START))
+}
+
+/// Whether a file of SOPS has a value that is not encrypted, and may be a secret by mistake.
 fn has_clear_value(text: &str) -> bool {
-    let mut is_in_metadata = false;
-    text.lines().map(str::trim_end).filter(|line| !line.is_empty()).any(|line| {
-        if !line.starts_with(' ') {
-            is_in_metadata = line == "sops:" || line.starts_with("sops_");
-        }
-        let (key, value) = line.split_once(CIPHERTEXT_START).unwrap_or((line, ""));
-        let is_encrypted =
-            value.ends_with(']') && !value.contains(' ') && !key.contains(['{', '[']);
-        let is_only_key = line.ends_with(':') && !line.contains(['#', '=']) && !line.contains(": ");
-        !(is_in_metadata || is_encrypted || is_only_key || line == "---")
-    })
+    let is_secret = text.lines().any(|line| line.trim_end() == "kind: Secret");
+    let mut section = "";
+    text.lines().map(str::trim_end).filter(|line| !line.is_empty() && !is_clear_comment(line)).any(
+        |line| {
+            if !line.starts_with(' ') {
+                section = line;
+            }
+            let is_in_metadata = section == "sops:" || section.starts_with("sops_");
+            // An annotation may have the JSON of the whole Secret.
+            let describes_secret = is_secret
+                && !line.contains(['{', '#'])
+                && PUBLIC_FIELDS.iter().any(|field| section.starts_with(field))
+                && !line.contains("last-applied");
+            let (key, value) = line.split_once(CIPHERTEXT_START).unwrap_or((line, ""));
+            let is_encrypted =
+                value.ends_with(']') && !value.contains(' ') && !key.contains(['{', '[']);
+            let is_only_key =
+                line.ends_with(':') && !line.contains(['#', '=']) && !line.contains(": ");
+            !(is_in_metadata || describes_secret || is_encrypted || is_only_key || line == "---")
+        },
+    )
 }
 
 #[cfg(test)]

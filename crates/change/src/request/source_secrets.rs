@@ -203,15 +203,17 @@ pub(super) fn is_secret_as_a_whole(source: &str) -> bool {
         || has_unreadable_generator(source)
 }
 
-/// Puts `(encrypted 01234567)` in place of each value of SOPS. The digits differ if the ciphertext does.
+/// Puts `ENC[01234567]` in place of each value and data key of SOPS. The digits differ if the ciphertext does.
 pub(super) fn shorten_ciphertext(source: &str) -> String {
     static CIPHERTEXT: LazyLock<Option<Regex>> = LazyLock::new(|| {
-        Regex::new(r"ENC\[AES256_GCM,data:[\w+/=]*,iv:[\w+/=]+,tag:[\w+/=]+,type:\w+\]").ok()
+        let value = r"ENC\[AES256_GCM,data:[\w+/=]*,iv:[\w+/=]+,tag:[\w+/=]+,type:\w+\]";
+        let armor = "(?:PGP MESSAGE|AGE ENCRYPTED FILE)-----";
+        Regex::new(&format!(r"{value}|-----BEGIN {armor}[\w+/=\s]+-----END {armor}")).ok()
     });
     let Some(pattern) = CIPHERTEXT.as_ref() else { return source.to_owned() };
     let short = pattern.replace_all(source, |found: &Captures<'_>| {
         let digest = Digest::of(found.get_match().as_str().as_bytes()).to_string();
-        format!("(encrypted {digest:.8})")
+        format!("ENC[{digest:.8}]")
     });
     short.into_owned()
 }
