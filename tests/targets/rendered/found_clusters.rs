@@ -254,3 +254,27 @@ fn a_catalog_from_which_a_cluster_picks_is_no_cluster_itself() {
     let text = review(&team, "rm parts/a/a.yaml; cp parts/unused/c.yaml parts/a");
     assert!(text.contains("1 to destroy") && !text.contains("apps"), "{text}");
 }
+
+#[test]
+fn an_overlay_that_only_holds_the_settings_of_a_set_is_no_cluster() {
+    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: apps, namespace: argocd}\n\
+        spec:\n  generators: [{git: {repoURL: 'https://git.example/shop', files: [{path: 'apps/**/config.json'}]}}]\n  \
+        template:\n    metadata: {name: 'apps-{{name}}'}\n    \
+        spec: {source: {repoURL: 'https://git.example/shop', path: '{{source}}'}, destination: {namespace: argocd}}\n";
+    let remote = application("chart: web, targetRevision: 1.0.0")
+        .replace("git.example/shop", "charts.example");
+    let team = without_project(&[
+        ("bootstrap/set.yaml", set),
+        ("apps/web/base/kustomization.yaml", "resources: [web.yaml]\n"),
+        ("apps/web/base/web.yaml", &remote),
+        ("apps/web/overlays/main/kustomization.yaml", "resources: [../../base]\n"),
+        ("apps/web/overlays/main/config.json", r#"{"name": "web", "source": "apps/web/base"}"#),
+    ]);
+    let edit = "sed -i s/1.0.0/2.0.0/ apps/web/base/web.yaml";
+    let text = review(&team, edit);
+    assert!(text.contains("2.0.0") && !text.contains("main"), "{text}");
+    // Now nothing tells that the overlay belongs to that cluster.
+    team.ok("git checkout -q .; git mv apps/web/overlays/main/config.json apps/web; git commit -qm Move");
+    let text = review(&team, edit);
+    assert!(text.contains("in bootstrap and main"), "{text}");
+}

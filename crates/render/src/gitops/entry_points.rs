@@ -116,7 +116,8 @@ impl Deployment {
             && read.iter().all(|path| path.starts_with(&directory))
     }
 
-    /// Whether `other` deploys the manifests in its directory past its kustomization, with the same result.
+    /// Whether `other` deploys its manifests past its kustomization, with the same result. They may lie
+    /// elsewhere only if `other` reads from its directory too, or else it may be a second cluster.
     fn is_part_of(&self, other: &Self, project: &str) -> bool {
         let Some((root, applications)) = self.nodes.split_first() else { return false };
         let directory = format!("{project}{}", self.entry.path.prefix());
@@ -126,8 +127,11 @@ impl Deployment {
             |path| other.nodes.iter().skip(1).any(|node| node.inputs.paths.contains(path));
         let is_deployed =
             |own: &Node| other.nodes.iter().any(|node| node.fingerprint() == own.fingerprint());
+        let mut read_by_other = other.nodes.iter().skip(1).flat_map(|node| &node.inputs.paths);
+        let is_used_directory = read_by_other.any(|path| path.starts_with(&directory));
         self.nodes.len() < other.nodes.len()
-            && manifests.all(|path| path.starts_with(&directory) && is_read(path))
+            && manifests
+                .all(|path| (is_used_directory || path.starts_with(&directory)) && is_read(path))
             && applications.iter().all(is_deployed)
     }
 
