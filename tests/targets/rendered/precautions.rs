@@ -208,3 +208,25 @@ fn a_quota_for_a_further_resource_is_an_alarm_only_if_the_workloads_do_not_fit()
         assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
     }
 }
+
+#[test]
+fn a_policy_of_cilium_for_more_pods_counts_like_a_new_one() {
+    let selector =
+        "endpointSelector: {matchExpressions: [{key: app, operator: In, values: [web]}]}";
+    let allowing = "ingress: [{fromEntities: [cluster]}]";
+    for (rules, values, is_alarm) in [
+        (allowing, "web, shop", false),
+        (allowing, "shop", true),
+        ("ingress: [{}]", "web, shop", true),
+        (&format!("{allowing}, ingressDeny: [{{fromEntities: [host]}}]"), "web, shop", true),
+    ] {
+        let policy = cilium_policy(rules).replace("endpointSelector: {}", selector);
+        let team = without_project(&[("app/web.yaml", WEB), ("app/policy.yaml", &policy)]);
+        let text = review(&team, &format!("sed -i 's/\\[web/[{values}/' app/policy.yaml"));
+        assert_eq!(text.starts_with("OUTAGE"), is_alarm, "{text}");
+        assert!(text.contains("   OUTAGE"), "{text}");
+        let text = review(&team, "sed s/web/shop/g app/web.yaml > app/shop.yaml");
+        assert_eq!(text.contains("now also applies to new workloads"), values != "shop", "{text}");
+        assert_eq!(text.contains("OUTAGE"), values == "shop", "{text}");
+    }
+}

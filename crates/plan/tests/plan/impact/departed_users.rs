@@ -173,6 +173,17 @@ fn a_mount_that_was_only_read_may_go_with_the_setting_that_names_it() {
     table.says(&unmounted(true, setting), "O~", "may not find their data");
     // It may write to its default place instead.
     table.says(&unmounted(false, Value::Null), "D~", "lost at each restart");
+    let arguments = format!("{container}/args");
+    let script = |text: &str| {
+        let volume = json!({"name": "media", "persistentVolumeClaim": {"claimName": "media"}});
+        folder([])
+            .live(WEB, "/spec/template/spec/volumes", json!([volume]))
+            .live(WEB, &mounts, json!([{"name": "media", "mountPath": "/media", "readOnly": true}]))
+            .live(WEB, &arguments, json!(["cp -r /media/books /backup"]))
+            .update_all(WEB, &[(&mounts, Value::Null), (&arguments, json!([text]))])
+    };
+    table.mentions(&script("cp -r /etc /backup"), "R!", "no longer read claim media");
+    table.says(&script("cp -r /media/films /backup"), "O~", "may not find their data");
     table.end();
 }
 

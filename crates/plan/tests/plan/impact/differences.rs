@@ -357,5 +357,18 @@ fn only_a_stricter_definition_may_refuse_objects() {
     let (old, more) = (json!({"properties": {"a": {}}}), json!({"properties": {"a": {}, "b": {}}}));
     let only_in_new_version = edit(&[old.clone(), old.clone()], &[old, more]);
     table.says(&only_in_new_version, "R~", "one of its versions lacks the field spec.b");
+    let with_status = |fields: Value| {
+        let mut all = versions(&[json!({}), json!({})]);
+        all[0]["schema"]["openAPIV3Schema"]["properties"]["status"] =
+            json!({"properties": {"a": {}}});
+        all[1]["schema"]["openAPIV3Schema"]["properties"]["status"] = json!({"properties": fields});
+        all
+    };
+    let rest = json!({"spec": {"versions": with_status(json!({"a": {}}))}});
+    let definition = object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", rest);
+    let shorter_status = Trial::empty()
+        .with(definition)
+        .update_all(name, &[("/spec/versions", with_status(json!({})))]);
+    table.mentions(&shorter_status, "R~", "lacks the field status.a");
     table.end();
 }

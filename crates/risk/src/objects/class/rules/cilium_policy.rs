@@ -31,6 +31,17 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         rules.retain(|rule| !context.case.rules.is_own(rule));
         out.lower(&rules, MUTATING, "its pods were limited before");
     }
+    // For the further pods, it is the same as a new policy.
+    const SELECTOR_RULE: &str = "cilium.selector-changed";
+    let is_in_one_namespace = !context.case.id.namespace.is_empty();
+    if is_in_one_namespace
+        && cilium::selects_further_pods(context.case)
+        && !context.case.rules.is_own(SELECTOR_RULE)
+    {
+        out.withdraw(&[SELECTOR_RULE], &[]);
+        let says = "now also applies to other pods, which lose all traffic that it does not list";
+        out.add(OUTAGE, POSSIBLE, "policy.pods", says);
+    }
 }
 
 fn report_losses(lost: &Surplus, out: &mut Findings) {

@@ -26,7 +26,11 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
     // A project may use a built-in product name, and its own rules are never lowered.
     let mut rules = answered_rules(evidence).to_vec();
     rules.retain(|rule| !context.case.rules.is_own(rule));
-    let says = describe(evidence, witness);
+    let says = if evidence == Evidence::OnlyNewPods && !context.before().is_null() {
+        format!("now also applies to new workloads, such as {witness}")
+    } else {
+        describe(evidence, witness)
+    };
     let is_only_a_sign = matches!(
         evidence,
         Evidence::Unread
@@ -100,6 +104,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "cilium.default-deny-ingress",
             "cilium.denies",
             "cilium.denies-listed",
+            "cilium.selector-changed",
             "horizontalpodautoscaler.create",
             "istio.first-policy",
             "istio.registry-only",
@@ -108,6 +113,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "keda.starts-at-zero",
             "limitrange.create",
             "mesh.denies",
+            "policy.pods",
             "resourcequota.create",
         ],
         Evidence::AlreadyRestricted => &[

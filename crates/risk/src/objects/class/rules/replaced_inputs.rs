@@ -100,7 +100,7 @@ const EXCEPTIONS: [Exception; 27] = [
     Exception {
         rule: "flux.chart-switched",
         applies: keeps_chart_name,
-        says: "takes a chart of the same name from another place",
+        says: "names its chart by another path, which ends in the same name",
     },
     Exception {
         rule: "flux.revision",

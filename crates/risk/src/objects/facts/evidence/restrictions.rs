@@ -9,7 +9,7 @@ use crate::objects::assessment::ChangeView;
 use crate::objects::class::is_refused_by_cilium;
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::required_lists;
-use crate::objects::object_fields::{annotation, id, isolates, list, text};
+use crate::objects::object_fields::{annotation, id, isolates, list, members, text};
 use crate::objects::selectors::Requirements;
 use crate::rules::pattern::glob;
 use crate::rules::references::type_name;
@@ -59,8 +59,11 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
     let namespace = change.id.namespace.as_str();
     // The rule for a NetworkPolicy asks for running pods itself, and a new budget stops none.
     let needs_none = matches!(change.id.kind.as_str(), "NetworkPolicy" | "PodDisruptionBudget");
-    if !change.before.is_null() || namespace.is_empty() || needs_none {
+    if namespace.is_empty() || needs_none {
         return None;
+    }
+    if !change.before.is_null() {
+        return only_new_further_pods(graph, change);
     }
     if let Some(database) = selected_database(graph, change) {
         let is_new = database.before.is_none();
@@ -76,6 +79,22 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
     };
     let witness = affected.first()?;
     let are_new = affected.iter().all(|workload| workload.before.is_none());
+    are_new.then(|| Evidence::OnlyNewPods.edge(&change.id, witness.id))
+}
+
+/// The same for a policy of Cilium that keeps its rules and its pods, and selects further ones.
+fn only_new_further_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
+    let (old, new) = (selection(&change.id, change.before)?, selection(&change.id, change.after)?);
+    let [old_rules, new_rules] = [change.before, change.after].map(|policy| {
+        Vec::from_iter(members(policy, "/spec").filter(|(field, _)| *field != "endpointSelector"))
+    });
+    if change.id.kind != CILIUM_POLICY.1 || old_rules != new_rules || !new.covers(&old) {
+        return None;
+    }
+    let mut further = selected_workloads(graph, &change.id.namespace, &new);
+    further.retain(|workload| !is_selected(workload, &old));
+    let witness = further.first()?;
+    let are_new = further.iter().all(|workload| workload.before.is_none());
     are_new.then(|| Evidence::OnlyNewPods.edge(&change.id, witness.id))
 }
 

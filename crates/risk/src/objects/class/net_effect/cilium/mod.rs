@@ -124,6 +124,17 @@ pub(in crate::objects::class) fn compares_selectors(change: &ChangeView<'_>) -> 
     old_denials == new_denials
 }
 
+/// Whether a policy with one part, which denies nothing by a rule, keeps its pods and gets further ones.
+pub(in crate::objects::class) fn selects_further_pods(change: &ChangeView<'_>) -> bool {
+    let [old, new] = [change.before, change.after].map(parts);
+    let ([old], [new]) = (old.as_slice(), new.as_slice()) else { return false };
+    matches!(new.subjects, Subjects::Pods(_))
+        && new.is_plain()
+        && !new.spoils_policy()
+        && new.subjects.covers(old.subjects)
+        && !old.subjects.covers(new.subjects)
+}
+
 /// One side of a changed policy, to be held against the other side of the plan.
 pub(in crate::objects::class) struct Comparison<'p> {
     own: Vec<Part<'p>>,

@@ -121,8 +121,10 @@ fn check_mounts(
         let names_mount = |settings: &[(&str, &str)]| {
             settings.iter().any(|(_, value)| locate(std::slice::from_ref(mount), value).is_some())
         };
-        // A read-only mount may go together with the settings that point to it.
-        if mount.is_read_only && names_mount(&old_settings) && !names_mount(&new_settings) {
+        let was_named = names_mount(&old_settings) || has_path_in(container.before, mount);
+        let is_named = names_mount(&new_settings) || has_path_in(container.after, mount);
+        // A read-only mount may go together with the settings and commands that point to it.
+        if mount.is_read_only && was_named && !is_named {
             let says = format!("its pods no longer read claim {claim} at {path}");
             out.add_at(&at, DISRUPTIVE, POSSIBLE, "pod.claim-mount", says);
             out.leave_to_people();
@@ -134,8 +136,7 @@ fn check_mounts(
             // A script may do anything with a path, so that is only a sign.
             (Some(moved), None)
                 if has_path_in(container.before, mount)
-                    && !has_path_in(container.after, mount)
-                    && !names_mount(&new_settings)
+                    && !is_named
                     && has_path_in(container.after, moved) =>
             {
                 let new_path = quote::name(moved.path);
