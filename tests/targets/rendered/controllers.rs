@@ -77,7 +77,7 @@ fn an_object_that_flux_only_creates_is_not_restarted() {
 fn helm_updates_an_object_whatever_it_says_to_kustomizations() {
     let labels = "namespace: shop, labels: {kustomize.toolkit.fluxcd.io/ssa: Ignore}";
     let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: flux-system}\n\
-        spec: {chart: {spec: {chart: web, sourceRef: {kind: GitRepository, name: flux-system}}}}\n";
+        spec: {chart: {spec: {chart: web, reconcileStrategy: Revision, sourceRef: {kind: GitRepository, name: flux-system}}}}\n";
     let team = without_project(&[
         ("cluster/app.yaml", FLUX),
         ("app/release.yaml", release),
@@ -322,7 +322,7 @@ fn a_long_edit_of_layout_shows_only_its_comments() {
 #[test]
 fn flux_updates_the_crds_of_a_chart_only_if_it_is_told_to() {
     let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web, namespace: shop}
-spec: {chart: {spec: {chart: ./chart, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}}\n";
+spec: {chart: {spec: {chart: ./chart, reconcileStrategy: Revision, sourceRef: {kind: GitRepository, name: flux-system, namespace: flux-system}}}}\n";
     let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: bots.bots.example}
 spec: {group: bots.example, scope: Namespaced, names: {kind: Bot, plural: bots, shortNames: [one]}}\n";
     for (settings, is_updated) in [

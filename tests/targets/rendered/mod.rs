@@ -37,6 +37,7 @@ mod said_once;
 mod successors;
 mod true_words;
 mod undeployed_files;
+mod unreleased_charts;
 mod warnings;
 mod whole_story;
 mod will_not_apply;

@@ -376,22 +376,6 @@ fn flux_refuses_an_encrypted_secret_or_applies_its_ciphertext_without_decryption
 }
 
 #[test]
-fn flux_waits_for_a_new_version_of_a_chart_in_git() {
-    let team = without_project(&[
-        ("cluster/app.yaml", FLUX),
-        ("app/release.yaml", RELEASE),
-        ("chart/Chart.yaml", CHART),
-        ("chart/values.yaml", "web: {size: small}\n"),
-        ("chart/templates/a.yaml", SIZE),
-    ]);
-    let waits = |edit: &str| {
-        team.ok(&with_programs(&format!("{edit}; cs -q diff"))).contains("unreleased_chart")
-    };
-    assert!(waits("sed -i s/small/large/ chart/values.yaml"));
-    assert!(!waits("sed -i s/1.0.0/1.0.1/ chart/Chart.yaml"));
-}
-
-#[test]
 fn a_chart_that_cannot_be_rendered_gives_up_no_definition() {
     let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
         metadata: {name: toys.shop.example}\nspec: {group: shop.example, names: {kind: Toy}}\n";

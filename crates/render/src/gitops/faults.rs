@@ -17,7 +17,7 @@ use super::helm::SharedValues;
 use super::inputs::{Inputs, Refusal};
 use super::manifests::Layout;
 use super::program::Tool;
-use super::tree::{Tree, join, locate};
+use super::tree::join;
 use super::value::{Fields, UNKNOWN};
 use crate::schema::is_placeholder;
 use crate::will_not_apply::{BuildFault, BuildReport};
@@ -109,28 +109,6 @@ pub(super) fn report_undecrypted_secrets(
             });
         }
     }
-}
-
-/// Says so if the chart of a HelmRelease is edited in a way that Flux ignores.
-/// Source: Flux documentation, "Helm Charts", "Reconcile strategy".
-pub(super) fn unreleased_chart(node: &Node, before: &Tree, after: &Tree) -> Option<PlanWarning> {
-    let chart = node.application.spec().at("chart/spec");
-    if chart.text("sourceRef/kind") != "GitRepository"
-        || chart.text("reconcileStrategy") == "Revision"
-    {
-        return None;
-    }
-    let directory = locate("", chart.text("chart")).ok()?;
-    let is_edited = |name: &str| !before.is_same_at(&join(&directory, name), after);
-    let is_ignored =
-        (is_edited("templates") || is_edited("values.yaml")) && !is_edited("Chart.yaml");
-    is_ignored.then(|| PlanWarning {
-        cause: PlanWarningCause::UnreleasedChart,
-        subject: String::new(),
-        message: format!(
-            "an installed release gets the edits of {directory}/ only with a new `version` in Chart.yaml, or with `reconcileStrategy: Revision`"
-        ),
-    })
 }
 
 /// Says so if the templates of an edited release fail on both sides. What Helm said may quote a secret, and

@@ -168,7 +168,7 @@ fn ignored_by_argo_cd(
     Some(IgnoredEdit { warnings, kept_fields: fields, waits_for: None })
 }
 
-fn warning(object: &Value, message: String) -> PlanWarning {
+pub(super) fn warning(object: &Value, message: String) -> PlanWarning {
     PlanWarning { cause: PlanWarningCause::IgnoredEdit, subject: subject(object), message }
 }
 

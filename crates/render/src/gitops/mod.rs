@@ -46,6 +46,7 @@ mod root;
 mod survey_hints;
 mod tree;
 mod unknown;
+mod unreleased_charts;
 mod value;
 mod vocabulary;
 

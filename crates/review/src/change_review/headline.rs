@@ -153,7 +153,7 @@ fn compose(
     let mut gap = unrendered_environments(edits, places, context);
     gap.extend(gap_sentence(plans, &(&plans_of(&entries) | &opening.plans), places, context));
     if gap.is_empty() {
-        gap.extend(refused_release(plans).map(Span::text));
+        gap.extend(refused_release(plans).or_else(|| unreleased_chart(plans)).map(Span::text));
     }
     if gap.is_empty() && is_only_as_written(plans, &entries) {
         gap.push(Span::text(" No build shows that."));
@@ -386,6 +386,10 @@ fn refused_release(plans: &[PlanChanges<'_>]) -> Option<&'static str> {
         return Some(" Helm refuses a release.");
     }
     has_warning(plans, PlanWarningCause::RepairedValues).then_some(" Helm refused the old release.")
+}
+
+fn unreleased_chart(plans: &[PlanChanges<'_>]) -> Option<&'static str> {
+    has_warning(plans, PlanWarningCause::UnreleasedChart).then_some(" A chart is not released yet.")
 }
 
 pub(super) fn has_warning(plans: &[PlanChanges<'_>], cause: PlanWarningCause) -> bool {

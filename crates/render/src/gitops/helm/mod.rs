@@ -6,6 +6,7 @@ mod chart;
 mod default_version;
 mod failed_lookups;
 mod ignored_values;
+mod kept_chart;
 pub(super) mod probe;
 mod value_names;
 mod values_schema;
@@ -26,6 +27,7 @@ pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 use countersign_project::config::HelmOptions;
 
 pub(super) use self::ignored_values::SharedValues;
+pub(super) use self::kept_chart::KeptChart;
 use super::engine::Engine;
 use super::failure::{Blame, Built, Failure};
 use super::git_crypt;
