@@ -1,6 +1,8 @@
 //! Valid and invalid rule results.
 
-use super::{problems_of, verdict_of};
+use countersign_gate::policy::evaluate::evaluate_bytes;
+
+use super::{limits, load, problems_of, program, small_plan, verdict_of};
 
 #[test]
 fn a_text_and_an_object_with_a_message_are_findings() {
@@ -164,7 +166,11 @@ deny contains sprintf("%s %v", [name, value]) if some name, value in input.effec
 warn contains sprintf("%v", [{x | some x in ["c", "a", "b"]}]) if true
 "#;
     let first = verdict_of(&[("main.rego", rules)]).unwrap();
-    for _ in 0..20 {
-        assert_eq!(verdict_of(&[("main.rego", rules)]).unwrap(), first);
+    // The same request would not reach a worker again.
+    for spaces in 1..=20 {
+        let plan = small_plan().to_string() + &" ".repeat(spaces);
+        let bundle = load(&[("main.rego", rules)]).unwrap();
+        let verdict = evaluate_bytes(program(), &bundle, plan.as_bytes(), limits()).unwrap();
+        assert_eq!((&verdict.deny, &verdict.warn), (&first.deny, &first.warn));
     }
 }

@@ -149,3 +149,28 @@ fn the_worker_sees_no_environment_and_says_so_to_nobody() {
         other => panic!("{other:?}"),
     }
 }
+
+#[test]
+fn a_worker_is_asked_again_unless_it_has_judged_the_same_bytes() {
+    let folder = tempfile::tempdir().unwrap();
+    let (counting, runs) = (folder.path().join("counting"), folder.path().join("runs"));
+    let script = format!("#!/bin/sh\necho >> {runs:?}\nexec {:?} \"$@\"\n", program());
+    std::fs::write(&counting, script).unwrap();
+    crate::support::git::make_executable(&counting);
+    let denying = "package main\ndeny contains \"no\" if true\n";
+    let plan = small_plan().to_string();
+    let other_plan = format!("{plan} ");
+    for (rules, plan, expected_runs) in [
+        (denying, &plan, 1),
+        (denying, &plan, 1),
+        (denying, &other_plan, 2),
+        (&denying.replace("no", "never"), &plan, 3),
+        ("package", &plan, 4),
+        ("package", &plan, 5),
+    ] {
+        let bundle = load(&[("main.rego", rules)]).unwrap();
+        let verdict = evaluate_bytes(&counting, &bundle, plan.as_bytes(), limits());
+        assert_eq!(verdict.is_ok_and(|verdict| verdict.deny.len() == 1), rules != "package");
+        assert_eq!(std::fs::read_to_string(&runs).unwrap().len(), expected_runs, "{rules}");
+    }
+}

@@ -23,6 +23,7 @@ use rustix::process::Signal;
 use thiserror::Error;
 
 use super::live_text;
+use super::recent_responses::{self, Question};
 
 /// Maximum size of a worker's response.
 const MAX_RESPONSE_BYTES: u64 = 256 << 20;
@@ -290,7 +291,7 @@ pub(super) fn run_test_request(
     }
 }
 
-/// Spawns a worker, sends one request and returns its response.
+/// The response of a worker to one request.
 pub(super) fn run_worker(
     program: &Path,
     request: &Request,
@@ -300,13 +301,39 @@ pub(super) fn run_worker(
     let plan_bytes = u64::try_from(plan.len()).unwrap_or(u64::MAX);
     let request = Request { plan_bytes, ..request.clone() };
     let head = serde_json::to_vec(&request).map_err(PolicyError::InvalidResponse)?;
+    let question = Question {
+        program: program.to_owned(),
+        limits,
+        request: Digest::of(&head),
+        plan: Digest::of(plan),
+    };
+    let parse = |bytes: &[u8]| serde_json::from_slice(bytes).map_err(PolicyError::InvalidResponse);
+    if let Some(bytes) = recent_responses::recall(&question) {
+        return parse(&bytes);
+    }
+    let bytes = spawn_worker(program, &head, plan, limits)?;
+    let response = parse(&bytes)?;
+    // The others may be due to a timeout, and so differ next time.
+    if matches!(response, WorkerResponse::Judged(_)) {
+        recent_responses::remember(question, bytes);
+    }
+    Ok(response)
+}
+
+/// Starts a worker, sends it a request and a plan, and returns what it prints.
+fn spawn_worker(
+    program: &Path,
+    head: &[u8],
+    plan: &[u8],
+    limits: WorkerLimits,
+) -> Result<Vec<u8>, PolicyError> {
     let length = u64::try_from(head.len()).unwrap_or(u64::MAX).to_be_bytes();
     let mut command = subprocess::command(program, &[]);
     let numbers = [limits.cpu_seconds, limits.memory_bytes].map(|number| number.to_string());
     command.arg(worker::COMMAND).args(numbers).current_dir("/");
     let timeout = Duration::from_secs(limits.wall_seconds);
     let bounds = Limits { timeout, max_output: MAX_RESPONSE_BYTES, interrupted: &|| false };
-    let output = subprocess::run(&mut command, &[&length, &head, plan], bounds);
+    let output = subprocess::run(&mut command, &[&length, head, plan], bounds);
     let output = output.map_err(|error| match error {
         RunError::Start(source) => PolicyError::Start { program: program.to_owned(), source },
         RunError::Pipe(error) => PolicyError::Pipe(error),
@@ -320,7 +347,7 @@ pub(super) fn run_worker(
     if output.stdout.is_empty() {
         return Err(PolicyError::EmptyResponse);
     }
-    serde_json::from_slice(&output.stdout).map_err(PolicyError::InvalidResponse)
+    Ok(output.stdout)
 }
 
 fn check_exit_status(

@@ -3,3 +3,4 @@
 pub mod check;
 pub mod evaluate;
 pub mod live_text;
+mod recent_responses;
