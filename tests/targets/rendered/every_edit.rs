@@ -366,6 +366,8 @@ fn an_unrendered_secret_of_sops_shows_its_keys_unless_a_value_is_in_clear_text()
     for edit in [
         "/user:/a\\  other: Autumn-mule",
         "/name: db/a\\  annotations: {applied: Autumn-mule}",
+        "/name: db/a\\  annotations:\\n    applied: Autumn-mule",
+        "/name: db/a\\  stringData:\\n    name: Autumn-mule",
         "1i# Autumn-mule",
     ] {
         let text = review(&team, &format!("git checkout -q .; sed -i '{edit}' vault/db.yaml"));

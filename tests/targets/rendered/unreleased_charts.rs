@@ -53,12 +53,29 @@ fn new_values_reach_the_old_chart() {
     let text = review(&team, "sed -i s/web:1/web:2/ chart/templates/web.yaml");
     assert_eq!(text.matches(WAITS).count(), 1, "{text}");
 
-    let text = review(
-        &team,
-        "sed -i 's/web: {size/shop: {size/' app/release.yaml; sed -i s/Values.web/Values.shop/ chart/templates/size.yaml",
-    );
-    assert!(
-        text.contains("Helm refuses a release.") && text.contains("to the old chart"),
-        "{text}"
-    );
+    let text =
+        review(&team, "sed -i 's/^  values:/  targetNamespace: store\\n&/' app/release.yaml");
+    assert!(text.contains("unreleased_chart") && !text.contains(WAITS), "{text}");
+}
+
+#[test]
+fn a_value_that_is_renamed_on_both_sides_is_missed_by_the_old_chart() {
+    let rename = "sed -i 's/web: {size/shop: {size/' app/release.yaml; sed -i s/Values.web/Values.shop/ chart/templates/size.yaml";
+    for (template, effect) in [
+        (SIZE.to_owned(), "which then fails"),
+        (
+            format!("{{{{ if .Values.web }}}}\n{SIZE}{{{{ end }}}}\n"),
+            "which then deletes ConfigMap web",
+        ),
+        (
+            SIZE.replace(".Values.web.size", "(.Values.web).size"),
+            "makes something else of ConfigMap web",
+        ),
+    ] {
+        let team = team();
+        team.write("chart/templates/size.yaml", &template);
+        let text = review(&team, &format!("git commit --allow-empty -qam Template; {rename}"));
+        let words = Vec::from_iter(text.split_whitespace().filter(|word| *word != ">")).join(" ");
+        assert!(words.contains(effect), "{text}");
+    }
 }

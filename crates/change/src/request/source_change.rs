@@ -14,8 +14,6 @@ use super::source_secrets::{CIPHERTEXT_START, Secrecy, is_secret_as_a_whole, sho
 
 /// The search for an edited duplicate key reads a file once for each.
 const MAX_DUPLICATES: usize = 20;
-/// The fields of a Secret that SOPS must leave in clear text for Kustomize.
-const PUBLIC_FIELDS: [&str; 4] = ["apiVersion:", "kind:", "metadata:", "type:"];
 
 /// How the edits of one change are written.
 #[derive(Debug, Default)]
@@ -169,29 +167,37 @@ fn is_clear_comment(line: &&str) -> bool {
     line.trim_start().strip_prefix('#').is_some_and(|text| !text.starts_with(CIPHERTEXT_START))
 }
 
+/// Whether a line has the type, the name or a label of a Secret. An annotation may have a copy of its values.
+fn is_public_field(section: &str, parent: &str, line: &str) -> bool {
+    let Some((key, value)) = line.split_once(": ") else { return false };
+    let is_public = match (section, parent) {
+        ("metadata:", "metadata:") => matches!(key.trim_start(), "name" | "namespace"),
+        ("metadata:", "labels:") => true,
+        _ => matches!(key, "apiVersion" | "kind" | "type"),
+    };
+    is_public && !value.contains([' ', '{', '[', '|', '>'])
+}
+
 /// Whether a file of SOPS has a value that is not encrypted, and may be a secret by mistake.
 fn has_clear_value(text: &str) -> bool {
     let is_secret = text.lines().any(|line| line.trim_end() == "kind: Secret");
-    let mut section = "";
-    text.lines().map(str::trim_end).filter(|line| !line.is_empty() && !is_clear_comment(line)).any(
-        |line| {
-            if !line.starts_with(' ') {
-                section = line;
-            }
-            let is_in_metadata = section == "sops:" || section.starts_with("sops_");
-            // An annotation may have the JSON of the whole Secret.
-            let describes_secret = is_secret
-                && !line.contains(['{', '#'])
-                && PUBLIC_FIELDS.iter().any(|field| section.starts_with(field))
-                && !line.contains("last-applied");
-            let (key, value) = line.split_once(CIPHERTEXT_START).unwrap_or((line, ""));
-            let is_encrypted =
-                value.ends_with(']') && !value.contains(' ') && !key.contains(['{', '[']);
-            let is_only_key =
-                line.ends_with(':') && !line.contains(['#', '=']) && !line.contains(": ");
-            !(is_in_metadata || describes_secret || is_encrypted || is_only_key || line == "---")
-        },
-    )
+    let (mut section, mut parent) = ("", "");
+    let lines = text.lines().map(str::trim_end);
+    lines.filter(|line| !line.is_empty() && !is_clear_comment(line)).any(|line| {
+        if !line.starts_with(' ') {
+            section = line;
+        }
+        if line.ends_with(':') {
+            parent = line.trim_start();
+        }
+        let is_in_metadata = section == "sops:" || section.starts_with("sops_");
+        let describes_secret = is_secret && is_public_field(section, parent, line);
+        let (key, value) = line.split_once(CIPHERTEXT_START).unwrap_or((line, ""));
+        let is_encrypted =
+            value.ends_with(']') && !value.contains(' ') && !key.contains(['{', '[']);
+        let is_only_key = line.ends_with(':') && !line.contains(['#', '=']) && !line.contains(": ");
+        !(is_in_metadata || describes_secret || is_encrypted || is_only_key || line == "---")
+    })
 }
 
 #[cfg(test)]

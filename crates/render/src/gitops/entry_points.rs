@@ -116,8 +116,19 @@ impl Deployment {
             && read.iter().all(|path| path.starts_with(&directory))
     }
 
-    /// Whether `other` deploys its manifests past its kustomization, with the same result. They may lie
-    /// elsewhere only if `other` reads from its directory too, or else it may be a second cluster.
+    /// Whether a file in a directory makes one of its ApplicationSets deploy a manifest.
+    fn generates_from(&self, directory: &str, manifest: &str) -> bool {
+        let readers = self.nodes.iter().filter(|node| node.inputs.paths.contains(manifest));
+        let mut parents = readers.filter_map(|node| self.nodes.get(node.application.parent?));
+        parents.any(|parent| {
+            let is_in_directory = |path: &String| split(path).0 == directory.trim_end_matches('/');
+            parent.application.kind == Kind::ApplicationSet
+                && parent.inputs.paths.iter().any(is_in_directory)
+        })
+    }
+
+    /// Whether `other` deploys its manifests past its kustomization, with the same result. One that only
+    /// lists manifests from elsewhere may be a second cluster.
     fn is_part_of(&self, other: &Self, project: &str) -> bool {
         let Some((root, applications)) = self.nodes.split_first() else { return false };
         let directory = format!("{project}{}", self.entry.path.prefix());
@@ -127,11 +138,10 @@ impl Deployment {
             |path| other.nodes.iter().skip(1).any(|node| node.inputs.paths.contains(path));
         let is_deployed =
             |own: &Node| other.nodes.iter().any(|node| node.fingerprint() == own.fingerprint());
-        let mut read_by_other = other.nodes.iter().skip(1).flat_map(|node| &node.inputs.paths);
-        let is_used_directory = read_by_other.any(|path| path.starts_with(&directory));
+        let is_own =
+            |path: &str| path.starts_with(&directory) || other.generates_from(&directory, path);
         self.nodes.len() < other.nodes.len()
-            && manifests
-                .all(|path| (is_used_directory || path.starts_with(&directory)) && is_read(path))
+            && manifests.all(|path| is_own(path) && is_read(path))
             && applications.iter().all(is_deployed)
     }
 

@@ -351,7 +351,7 @@ impl Engine {
             super::ignored_edits::report(&old_files, &new_files, &mut report);
             report.warnings.extend(super::ignored_edits::of_suspended(&old, &changed));
         }
-        report.warnings.extend(self.unreleased_charts(&old, &changed, [&old_files, &new_files]));
+        report.warnings.extend(self.unreleased_charts(&old, &new, [&old_files, &new_files]));
         report.warnings.append(&mut found.report.warnings);
         found.report = report;
         (found.before, found.after) = (to_manifests(old_files), to_manifests(new_files));

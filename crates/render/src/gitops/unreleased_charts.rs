@@ -4,32 +4,44 @@
 //! Sources: Flux documentation, "Helm Charts", "Reconcile strategy"; `builder_local.go` in source-controller.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use countersign_manifest::document::effect::{PlanWarning, PlanWarningCause};
 use countersign_manifest::kustomization::first_document;
 
 use super::discover::Node;
 use super::engine::Engine;
-use super::helm::{ChartRelease, KeptChart};
+use super::helm::{ChartRelease, KeptChart, ObjectName};
 use super::ignored_edits;
 use super::manifests::Layout;
 use super::tree::locate;
 use super::value::Fields;
 
+/// A warning names up to this many objects.
+const MAX_NAMED: usize = 5;
+
+/// An application and its cluster.
+type ReleaseKey = (String, String);
+
+/// The objects of a release that stay as they are.
+enum Waiting {
+    All,
+    Only(BTreeSet<ObjectName>),
+}
+
 impl Engine {
-    /// A warning for each such chart, and for each object whose change waits for it. `files` has the old and
-    /// the new side.
+    /// The warnings about each such chart, and about each object whose change waits for it. `files` has the old
+    /// and the new side.
     pub(super) fn unreleased_charts(
         &self,
         old: &[&Node],
-        changed: &[&Node],
+        new: &[&Node],
         files: [&Layout<'_>; 2],
     ) -> BTreeSet<PlanWarning> {
-        let key = |node: &Node| (node.application.id(), node.application.destination.clone());
         let earlier = BTreeMap::from_iter(old.iter().map(|node| (key(node), *node)));
         let mut warnings = BTreeSet::new();
-        let mut updated_objects = BTreeMap::new();
-        for new in changed {
+        let mut releases = BTreeMap::new();
+        for new in new {
             let Some(old) = earlier.get(&key(new)) else { continue };
             let Some((old_release, new_release)) = releases_of_one_package(old, new) else {
                 continue;
@@ -37,39 +49,30 @@ impl Engine {
             // A release that does not render is reported as that.
             let Ok(Some(kept)) = self.with_kept_chart(old_release, new_release) else { continue };
             warnings.insert(chart_warning(new));
-            match kept {
+            let waiting = match kept {
                 KeptChart::Fails => {
-                    warnings.insert(refusal_warning(new));
-                    updated_objects.insert(key(new), BTreeSet::new());
+                    warnings.insert(values_warning(new, PlanWarningCause::RefusedValues, "fails"));
+                    Waiting::All
                 }
-                KeptChart::Updates(objects) if has_same_post_renderers(old, new) => {
-                    updated_objects.insert(key(new), objects);
+                KeptChart::Differs { waiting, deleted, altered } => {
+                    warnings.extend(objects_warning(new, "deletes", &deleted));
+                    warnings.extend(objects_warning(new, "makes something else of", &altered));
+                    Waiting::Only(waiting)
                 }
-                KeptChart::Updates(_) => {}
+            };
+            if has_same_processing(old, new) {
+                releases.insert(key(new), waiting);
             }
         }
-        if updated_objects.is_empty() {
-            return warnings;
-        }
-
-        let [old_files, new_files] = files;
-        for path in BTreeSet::from_iter(old_files.keys().chain(new_files.keys())) {
-            let sides = Vec::from_iter(files.iter().filter_map(|side| side.get(path)));
-            let owners = sides.iter().flat_map(|(_, owners)| owners);
-            let owners = Vec::from_iter(BTreeSet::from_iter(owners.map(|owner| key(owner))));
-            let ([owner], Some((file, _))) = (owners.as_slice(), sides.last()) else { continue };
-            let is_same = matches!(sides.as_slice(), [(old, _), (new, _)] if old.text == new.text);
-            if let Some(updated) = updated_objects.get(owner).filter(|_| !is_same)
-                && let Ok(Some(object)) = first_document(file.text.as_bytes())
-                && let [kind, _, name] = object.identity()
-                && !updated.contains(&[kind, name].map(str::to_owned))
-            {
-                let message = "Flux waits for a new version of the chart".to_owned();
-                warnings.insert(ignored_edits::warning(&object, message));
-            }
+        if !releases.is_empty() {
+            warnings.extend(waiting_objects(&releases, files));
         }
         warnings
     }
+}
+
+fn key(node: &Node) -> ReleaseKey {
+    (node.application.id(), node.application.destination.clone())
 }
 
 /// The old and the new release of a HelmRelease that makes Flux package its chart only for a new version.
@@ -82,13 +85,43 @@ fn releases_of_one_package<'n>(
     let keeps_package = old_chart == chart
         && chart.text("sourceRef/kind") == "GitRepository"
         && chart.text("reconcileStrategy") != "Revision";
-    let (key, release) = new.inputs.releases.first_key_value().filter(|_| keeps_package)?;
-    Some((old.inputs.releases.get(key)?, release))
+    let [old, new] = [old, new].map(|node| node.inputs.releases.values().next().map(Arc::as_ref));
+    old.zip(new).filter(|_| keeps_package)
 }
 
-fn has_same_post_renderers(old: &Node, new: &Node) -> bool {
-    let [old, new] = [old, new].map(|node| node.application.spec());
-    ["postRenderers", "commonMetadata"].iter().all(|field| old.at(field) == new.at(field))
+/// Whether the same output of Helm gives the same objects in the cluster.
+fn has_same_processing(old: &Node, new: &Node) -> bool {
+    let fields =
+        ["commonMetadata", "postRenderers", "releaseName", "storageNamespace", "targetNamespace"];
+    fields.iter().all(|field| old.application.spec().at(field) == new.application.spec().at(field))
+}
+
+fn waiting_objects(
+    releases: &BTreeMap<ReleaseKey, Waiting>,
+    files: [&Layout<'_>; 2],
+) -> Vec<PlanWarning> {
+    let mut warnings = Vec::new();
+    for path in BTreeSet::from_iter(files.iter().flat_map(|side| side.keys())) {
+        let sides = Vec::from_iter(files.iter().filter_map(|side| side.get(path)));
+        if matches!(sides.as_slice(), [(old, _), (new, _)] if old.text == new.text) {
+            continue;
+        }
+        let owners = sides.iter().flat_map(|(_, owners)| owners);
+        let owners = Vec::from_iter(BTreeSet::from_iter(owners.map(|owner| key(owner))));
+        let ([owner], Some((file, _))) = (owners.as_slice(), sides.last()) else { continue };
+        let Some(waiting) = releases.get(owner) else { continue };
+        let Ok(Some(object)) = first_document(file.text.as_bytes()) else { continue };
+        let [kind, _, name] = object.identity();
+        let waits = match waiting {
+            Waiting::All => true,
+            Waiting::Only(names) => names.contains(&[kind, name].map(str::to_owned)),
+        };
+        if waits {
+            let message = "Flux waits for a new version of the chart".to_owned();
+            warnings.push(ignored_edits::warning(&object, message));
+        }
+    }
+    warnings
 }
 
 fn chart_warning(release: &Node) -> PlanWarning {
@@ -103,10 +136,27 @@ fn chart_warning(release: &Node) -> PlanWarning {
     }
 }
 
-fn refusal_warning(release: &Node) -> PlanWarning {
+/// Names what the old chart does to objects, which no row shows.
+fn objects_warning(
+    release: &Node,
+    verb: &str,
+    objects: &BTreeSet<ObjectName>,
+) -> Option<PlanWarning> {
+    let mut names = Vec::from_iter(objects.iter().take(MAX_NAMED).map(|name| name.join(" ")));
+    if objects.len() > MAX_NAMED {
+        names.push(format!("and {} more", objects.len() - MAX_NAMED));
+    }
+    let effect = format!("{verb} {}", names.join(", "));
+    (!objects.is_empty())
+        .then(|| values_warning(release, PlanWarningCause::UnreleasedChart, &effect))
+}
+
+fn values_warning(release: &Node, cause: PlanWarningCause, effect: &str) -> PlanWarning {
     PlanWarning {
-        cause: PlanWarningCause::RefusedValues,
+        cause,
         subject: release.application.id(),
-        message: "Flux gives the new values to the old chart, which fails with them; raise `version` in Chart.yaml".to_owned(),
+        message: format!(
+            "Flux gives the new values to the old chart, which then {effect}; raise `version` in Chart.yaml"
+        ),
     }
 }

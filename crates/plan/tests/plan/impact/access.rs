@@ -67,9 +67,7 @@ fn definitions() {
     twin["storage"] = json!(false);
     same.as_array_mut().unwrap().push(twin);
     versions.as_array_mut().unwrap().push(narrow);
-    let noted = with().with(coupon(json!({"note": "a"})));
-    table.row("62 narrower", &noted.update(CRD, "/spec/versions", versions.clone()), "D~", ".");
-    table.row("62 narrower, unused", &one().update(CRD, "/spec/versions", versions), "R~", ".");
+    table.row("62 narrower", &one().update(CRD, "/spec/versions", versions), "D~", ".");
     table.row("62 twin", &one().update(CRD, "/spec/versions", same), "M!", ".");
     table.row(
         "63 unserved",

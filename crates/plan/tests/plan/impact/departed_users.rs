@@ -183,7 +183,9 @@ fn a_mount_that_was_only_read_may_go_with_the_setting_that_names_it() {
             .update_all(WEB, &[(&mounts, Value::Null), (&arguments, json!([text]))])
     };
     table.mentions(&script("cp -r /etc /backup"), "R!", "no longer read claim media");
-    table.says(&script("cp -r /media/films /backup"), "O~", "may not find their data");
+    for kept in ["cp -r /media/films /backup", "cp --from:/media /backup"] {
+        table.says(&script(kept), "O~", "may not find their data");
+    }
     table.end();
 }
 

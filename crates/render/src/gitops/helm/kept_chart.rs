@@ -1,56 +1,79 @@
 //! Renders the old chart with the new values, as a controller does that has not taken the edits of the chart.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
 
 use super::{ChartRelease, placeholder};
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Blame, Built};
 use crate::gitops::value::Fields;
 
+/// The kind and the name that a chart gives to an object.
+pub(in crate::gitops) type ObjectName = [String; 2];
+
 /// What the old chart does with the new values.
 pub(in crate::gitops) enum KeptChart {
     /// Helm fails, so every object stays as it is.
     Fails,
-    /// The kinds and names of the objects that it adds, changes or deletes.
-    Updates(BTreeSet<[String; 2]>),
+    /// Helm renders other objects than with the new chart.
+    Differs {
+        /// These stay as they are.
+        waiting: BTreeSet<ObjectName>,
+        /// Both the old and the new release have these.
+        deleted: BTreeSet<ObjectName>,
+        /// These are like those of neither release.
+        altered: BTreeSet<ObjectName>,
+    },
 }
 
-/// The kind and name of an object, and its text without random values.
-type RenderedObject = ([String; 2], String);
-
 impl Engine {
-    /// `None` if the new chart has another version, or if its edits make no difference.
+    /// `None` if the new chart has another name or version, or if its edits make no difference.
     pub(in crate::gitops) fn with_kept_chart(
         &self,
         old: &ChartRelease,
         new: &ChartRelease,
     ) -> Built<Option<KeptChart>> {
-        let version = |of: &ChartRelease| {
-            self.chart_file(&of.chart.files, "Chart.yaml").map(|file| file.at("version").clone())
-        };
-        if old.chart.digest == new.chart.digest || version(old)? != version(new)? {
+        if old.chart.digest == new.chart.digest || self.package(old)? != self.package(new)? {
             return Ok(None);
         }
         let kept = ChartRelease { chart: old.chart.clone(), release: new.release.clone() };
-        let objects = match self.rendered_objects(&kept) {
+        let kept = match self.rendered_objects(&kept) {
             Err(failure) if failure.blame == Blame::Program => return Ok(Some(KeptChart::Fails)),
             result => result?,
         };
-        if objects == self.rendered_objects(new)? {
+        let (old, new) = (self.rendered_objects(old)?, self.rendered_objects(new)?);
+        if kept == new {
             return Ok(None);
         }
-        let old_objects = self.rendered_objects(old)?;
-        let updated = old_objects.symmetric_difference(&objects).map(|(name, _)| name.clone());
-        Ok(Some(KeptChart::Updates(updated.collect())))
+        let (mut waiting, mut deleted, mut altered) =
+            <(BTreeSet<_>, BTreeSet<_>, BTreeSet<_>)>::default();
+        for name in kept.keys().chain(new.keys()).filter(|name| kept.get(*name) != new.get(*name)) {
+            let group = match kept.get(name) {
+                object if object == old.get(name) => &mut waiting,
+                None => &mut deleted,
+                Some(_) => &mut altered,
+            };
+            group.insert(name.clone());
+        }
+        Ok(Some(KeptChart::Differs { waiting, deleted, altered }))
     }
 
-    fn rendered_objects(&self, of: &ChartRelease) -> Built<BTreeSet<RenderedObject>> {
+    fn package(&self, of: &ChartRelease) -> Built<[Value; 2]> {
+        let metadata = self.chart_file(&of.chart.files, "Chart.yaml")?;
+        Ok(["name", "version"].map(|field| metadata.at(field).clone()))
+    }
+
+    /// The texts of the objects, without their random values.
+    fn rendered_objects(&self, of: &ChartRelease) -> Built<BTreeMap<ObjectName, BTreeSet<String>>> {
         let output = self.template(&of.chart, &of.release)?;
         let random = placeholder(&output.key);
-        let objects = self.objects(&output)?.into_iter().map(|object| {
+        let mut texts: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for object in self.objects(&output)? {
             let [kind, _, name] = object.value.identity();
-            ([kind, name].map(str::to_owned), object.value.to_string().replace(&random, ""))
-        });
-        Ok(objects.collect())
+            let text = object.value.to_string().replace(&random, "");
+            texts.entry([kind, name].map(str::to_owned)).or_default().insert(text);
+        }
+        Ok(texts)
     }
 }

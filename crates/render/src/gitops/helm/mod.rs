@@ -27,7 +27,7 @@ pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 use countersign_project::config::HelmOptions;
 
 pub(super) use self::ignored_values::SharedValues;
-pub(super) use self::kept_chart::KeptChart;
+pub(super) use self::kept_chart::{KeptChart, ObjectName};
 use super::engine::Engine;
 use super::failure::{Blame, Built, Failure};
 use super::git_crypt;

@@ -39,7 +39,7 @@ pub(super) fn evaluate(context: &RuleContext<'_>, out: &mut Findings) {
         && !context.case.rules.is_own(SELECTOR_RULE)
     {
         out.withdraw(&[SELECTOR_RULE], &[]);
-        let says = "now also applies to other pods, which lose all traffic that it does not list";
+        let says = "now also applies to other pods, which may lose traffic that no rule allows";
         out.add(OUTAGE, POSSIBLE, "policy.pods", says);
     }
 }

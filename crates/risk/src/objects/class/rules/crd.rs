@@ -148,8 +148,8 @@ impl SchemaFields {
 
 /// The fields that some version of a definition no longer keeps. Controllers write a status anew.
 pub(crate) fn removed_fields(before: &Value, after: &Value) -> BTreeSet<String> {
-    let mut removed = BTreeSet::from_iter(newly_pruned_across_versions(before, after));
     let after = versions_by_name(after);
+    let mut removed = BTreeSet::new();
     for (name, old) in versions_by_name(before) {
         if let Some(new) = after.get(name).filter(|new| new.get("schema") != old.get("schema")) {
             removed.extend(
@@ -174,7 +174,7 @@ fn check_schema(context: &RuleContext<'_>, old: &Value, new: &Value, out: &mut F
     if let Some(path) = pruned.iter().find(|path| !is_status(path)).or(pruned.first()) {
         let rule = "crd.field-removed";
         let field = describe_path(path);
-        if is_dispensable(context, path) {
+        if is_status(path) || context.outgoing(edge_types::FIELDS_UNUSED).next().is_some() {
             out.add(
                 DISRUPTIVE,
                 POSSIBLE,
@@ -237,25 +237,17 @@ fn pruned_across_versions(object: &Value) -> BTreeSet<(&str, String)> {
     found
 }
 
-fn newly_pruned_across_versions(before: &Value, after: &Value) -> Vec<String> {
-    let known = pruned_across_versions(before);
-    pruned_across_versions(after).difference(&known).map(|(_, path)| path.clone()).collect()
-}
-
-/// Whether objects lose nothing with a field that is pruned.
-fn is_dispensable(context: &RuleContext<'_>, path: &str) -> bool {
-    is_status(path) || context.outgoing(edge_types::FIELDS_UNUSED).next().is_some()
-}
-
 fn check_version_compatibility(context: &RuleContext<'_>, out: &mut Findings) {
-    let paths = newly_pruned_across_versions(context.before(), context.after());
+    let known = pruned_across_versions(context.before());
+    let pruned = pruned_across_versions(context.after());
+    let paths: Vec<&String> = pruned.difference(&known).map(|(_, path)| path).collect();
     let Some(first) = paths.first() else { return };
     // No object can have a field yet that is new in all versions.
     let old_versions: Vec<SchemaFields> =
         list(context.before(), "/spec/versions").iter().map(SchemaFields::from_version).collect();
-    let stored = paths.iter().find(|path| {
-        old_versions.iter().any(|fields| fields.keeps(path)) && !is_dispensable(context, path)
-    });
+    let stored = paths
+        .iter()
+        .find(|path| !is_status(path) && old_versions.iter().any(|fields| fields.keeps(path)));
     let class = if stored.is_some() { DATA_LOSS } else { DISRUPTIVE };
     let field = describe_path(stored.unwrap_or(first));
     let says =

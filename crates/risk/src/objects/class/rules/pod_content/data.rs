@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{ContainerEdit, PodEdit};
 use crate::objects::class::aliases::{DATA_LOSS, DISRUPTIVE, OUTAGE, POSSIBLE};
 use crate::objects::class::rule_context::{Findings, RuleContext};
-use crate::objects::object_fields::{claim_templates, is_true_at, list, strings, text};
+use crate::objects::object_fields::{claim_templates, has_text, is_true_at, list, strings, text};
 use crate::rules::quote;
 
 /// A folder of a claim, as a container sees it.
@@ -121,10 +121,13 @@ fn check_mounts(
         let names_mount = |settings: &[(&str, &str)]| {
             settings.iter().any(|(_, value)| locate(std::slice::from_ref(mount), value).is_some())
         };
-        let was_named = names_mount(&old_settings) || has_path_in(container.before, mount);
-        let is_named = names_mount(&new_settings) || has_path_in(container.after, mount);
-        // A read-only mount may go together with the settings and commands that point to it.
-        if mount.is_read_only && was_named && !is_named {
+        let leaves_with_command = has_path_in(container.before, mount)
+            && new.iter().all(|other| other.claim != mount.claim)
+            && locate(new, mount.path).is_none()
+            && !has_text(container.after, &|text| text.contains(mount.path));
+        let leaves_with_settings = names_mount(&old_settings) && !names_mount(&new_settings);
+        // A read-only mount may go together with what points to it.
+        if mount.is_read_only && (leaves_with_settings || leaves_with_command) {
             let says = format!("its pods no longer read claim {claim} at {path}");
             out.add_at(&at, DISRUPTIVE, POSSIBLE, "pod.claim-mount", says);
             out.leave_to_people();
@@ -136,7 +139,8 @@ fn check_mounts(
             // A script may do anything with a path, so that is only a sign.
             (Some(moved), None)
                 if has_path_in(container.before, mount)
-                    && !is_named
+                    && !has_path_in(container.after, mount)
+                    && !names_mount(&new_settings)
                     && has_path_in(container.after, moved) =>
             {
                 let new_path = quote::name(moved.path);
