@@ -96,6 +96,25 @@ fn a_chart_is_mirrored_verified_and_cached_by_digest() {
 }
 
 #[test]
+fn the_digest_of_a_release_does_not_depend_on_the_order_of_its_objects() {
+    let mut fixture = Fixture::new(Renderer::Flux);
+    let names: String = (0..9).map(|number| format!(" \"part{number}\" 1")).collect();
+    let object = "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: '{{ . }}'}}\n";
+    let template = format!("{{{{ range keys (dict{names}) }}}}\n{object}{{{{ end }}}}\n");
+    fixture.write("charts/echo/templates/parts.yaml", &template);
+    publish(fixture.home.path(), &fixture.path().join("charts/echo"), "1.0.0");
+    let server = file_server(fixture.home.path());
+    let mirror = format!("http://{}", server.address);
+    fixture.settings.mirrors.insert("https://charts.example".into(), mirror);
+    let first = fixture.deploy(&release("https://charts.example", "1.0.0"));
+    assert!(first.contains_key("ConfigMap part8"), "{first:?}");
+    for _ in 0..3 {
+        std::fs::remove_dir_all(fixture.home.path().join("state/cache")).unwrap();
+        assert_eq!(fixture.deploy(&release("https://charts.example", "1.0.0")), first);
+    }
+}
+
+#[test]
 fn another_url_for_the_same_objects_needs_a_signature() {
     let home = tempfile::tempdir().unwrap();
     let settings = |name: &str| {

@@ -60,3 +60,17 @@ fn a_choice_between_two_values_is_no_change() {
         assert!(text.contains("two") && text.matches(" -> ").count() <= 2, "{text}");
     }
 }
+
+#[test]
+fn objects_in_a_random_order_are_compared_by_their_names() {
+    let object = "---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: '{{ . }}'}\n\
+        data: {size: '{{ $.Values.size }}', '{{ . }}': own, token: '{{ randAlpha 9 }}'}\n";
+    let names = (0..9).map(|number| format!(" \"part{number}\" 1")).collect::<String>();
+    let team =
+        with_template(&format!("{{{{ range keys (dict{names}) }}}}\n{object}{{{{ end }}}}\n"));
+    let text = review(&team, "sed -i s/small/large/ web/values.yaml");
+    assert!(text.contains("small -> large") && text.contains("Plan: 9 to change."), "{text}");
+    // The same chart without an Application.
+    let text = review(&team, "git rm -rq root; git commit -qm Alone -- root");
+    assert!(text.contains("small -> large") && text.contains("Plan: 9 to change."), "{text}");
+}

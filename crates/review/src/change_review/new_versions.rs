@@ -235,7 +235,7 @@ pub(super) fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
         uses.retain(|(_, position, _)| is_rendered(*position));
     }
     uses.sort_by_key(|(field, ..)| images_of_one_repository(field).is_none());
-    let (first, position, _) = uses.first()?;
+    let (first, ..) = uses.first()?;
     let distinct: BTreeSet<_> = uses
         .iter()
         .filter_map(|(field, position, _)| Some(whole_images(field, entries.get(*position)?.first)))
@@ -269,8 +269,13 @@ pub(super) fn new_images(entries: &[&Entry<'_>]) -> Option<Opening> {
         (Some([old, _]), _) if names.len() == 1 => {
             vec![Span::text("image "), Span::name(old.program()), Span::text(" changes")]
         }
-        (None, 1) if uses.len() == 1 => tag_in_values(first, entries.get(*position)?.first)?,
-        (None, 1) => return None,
+        (None, 1) => {
+            let mut lines = uses
+                .iter()
+                .map(|(tag, position, _)| tag_in_values(tag, entries.get(*position)?.first));
+            let line = lines.next()??;
+            lines.all(|other| other.as_ref() == Some(&line)).then_some(line)?
+        }
         // A tag in the values of a chart is not counted, so the count would pass for too much.
         _ if entries.iter().any(|entry| has_uncounted_tag(entry.first)) => return None,
         (_, count) => vec![Span::text(format!("{count} images change"))],

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::has_varying_value;
 use crate::HiddenSecret;
 use crate::gitops::RenderError;
-use crate::gitops::helm::{is_test, mask_value};
+use crate::gitops::helm::{counterparts, is_test, mask_value};
 use crate::gitops::output::{parse_output, secret_values};
 use crate::gitops::placement::{hide_secret_values, name_generated};
 use crate::gitops::value::Fields;
@@ -51,11 +51,17 @@ impl Rewriter {
         if other_runs.iter().any(|(_, others)| others.len() != documents.len()) {
             return Err(RenderError::Nondeterministic("the list of objects".to_owned()));
         }
+        let other_runs = Vec::from_iter(other_runs.iter().map(|(_, others)| {
+            counterparts(
+                documents.iter().map(|one| &one.value),
+                others.iter().map(|one| &one.value),
+            )
+        }));
         let mut output = Plannable::default();
         let mut copied_until = 0;
         for (position, document) in documents.iter().enumerate() {
-            let versions = other_runs.iter().filter_map(|(_, others)| others.get(position));
-            let others = Vec::from_iter(versions.map(|other| &other.value));
+            let others =
+                Vec::from_iter(other_runs.iter().filter_map(|run| run.get(position).copied()));
             // Most tests have random names, so each edit would seem to replace them.
             let is_left_out =
                 others.iter().any(|other| **other != document.value && is_test(other));

@@ -22,6 +22,7 @@ use serde_json::Value;
 
 pub(super) use chart::{Chart, is_side_values_file};
 use varying::Variation;
+pub(super) use varying::counterparts;
 pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 
 use countersign_project::config::HelmOptions;
@@ -300,7 +301,8 @@ impl Engine {
     fn template(&self, chart: &Chart, release: &Release) -> Built<Arc<Output>> {
         self.step(&("helm", &chart.digest, release), |key| {
             let invocation = release.invocation(chart);
-            let (first, others) = self.variation(&invocation)?.render(|zone| {
+            let variation = self.variation(&invocation)?;
+            let (first, others) = variation.render(|zone| {
                 let printed = self.render_checked(chart, release, key, zone);
                 let printed = printed
                     .map_err(|error| self.excuse_lookup(&invocation, error))
@@ -309,7 +311,9 @@ impl Engine {
                 objects.retain(|one| !is_test(&one.value));
                 Built::Ok(objects)
             })?;
-            varying::mask(first, &others, &placeholder(key))
+            let mut objects = varying::mask(first, &others, &placeholder(key))?;
+            variation.settle_order(&mut objects);
+            Ok(objects)
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Finds the fields that differ between builds of the same chart.
 
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use serde_json::Value;
 
 use crate::gitops::failure::{Built, Failure};
 use crate::gitops::output::Object;
-use crate::gitops::value::start;
+use crate::gitops::value::{Fields, start};
 
 /// Two time zones that never have the same date.
 pub(crate) const TIME_ZONES: [&str; 2] = ["Etc/GMT+12", "Etc/GMT-14"];
@@ -22,6 +23,8 @@ const RUNS_FOR_FEW_RESULTS: usize = 16;
 pub(in crate::gitops) struct Variation {
     further_runs: usize,
     reads_time: bool,
+    /// Whether it may print its objects in another order each time.
+    is_unordered: bool,
 }
 
 /// Matches a template action that calls one of these functions.
@@ -35,6 +38,9 @@ static RANDOM: LazyLock<Option<Regex>> =
 /// Two runs of these often give the same result.
 static FEW_RESULTS: LazyLock<Option<Regex>> =
     LazyLock::new(|| calls(r"randInt|randNumeric +[1-4]|randA\w* +[12]"));
+
+/// Unlike `range`, these functions do not sort the members of a map.
+static UNORDERED: LazyLock<Option<Regex>> = LazyLock::new(|| calls("keys|values"));
 
 static CLUSTER: LazyLock<Option<Regex>> = LazyLock::new(|| {
     calls(r#"lookup|[$.\w)"]*(Capabilities|IsUpgrade|IsInstall|Release\.Revision)"#)
@@ -56,11 +62,23 @@ impl Variation {
         } else {
             usize::from(is_random || reads_time)
         };
-        Self { further_runs, reads_time }
+        Self { further_runs, reads_time, is_unordered: any(&UNORDERED) }
     }
 
     pub(in crate::gitops) fn may_vary(self) -> bool {
         self.further_runs > 0
+    }
+
+    /// Gives the objects the same order in every build, because plans hold their digest.
+    pub(super) fn settle_order(self, objects: &mut [Object]) {
+        if self.is_unordered {
+            let are_alike = |a: &Object, b: &Object| {
+                a.template == b.template && a.value.text("kind") == b.value.text("kind")
+            };
+            for alike in objects.chunk_by_mut(are_alike) {
+                alike.sort_by(|a, b| a.value.identity().cmp(&b.value.identity()));
+            }
+        }
     }
 
     /// Calls `render` with a time zone, and again if the result may differ.
@@ -91,16 +109,40 @@ pub(super) fn mask(
     placeholder: &str,
 ) -> Built<Vec<Object>> {
     for other in other_runs {
+        let counterparts =
+            counterparts(first.iter().map(|one| &one.value), other.iter().map(|one| &one.value));
         let same_shape = first.len() == other.len()
             && first
                 .iter_mut()
-                .zip(other)
-                .all(|(a, b)| mask_value(&mut a.value, &b.value, placeholder));
+                .zip(counterparts)
+                .all(|(a, b)| mask_value(&mut a.value, b, placeholder));
         if !same_shape {
             return Err(Failure::new("the chart renders other objects or fields each time"));
         }
     }
     Ok(first)
+}
+
+/// The objects of another run, in the order of their namesakes in the first. Those with random names keep
+/// their order.
+pub(in crate::gitops) fn counterparts<'f, 'o>(
+    first: impl Iterator<Item = &'f Value>,
+    other: impl Iterator<Item = &'o Value>,
+) -> Vec<&'o Value> {
+    let other = Vec::from_iter(other);
+    let name = |object: &Value| object.identity().map(str::to_owned);
+    let mut positions: BTreeMap<_, VecDeque<usize>> = BTreeMap::new();
+    for (position, object) in other.iter().enumerate() {
+        positions.entry(name(object)).or_default().push_back(position);
+    }
+    let namesakes =
+        Vec::from_iter(first.map(|object| positions.get_mut(&name(object))?.pop_front()));
+    let mut left = BTreeSet::from_iter(positions.into_values().flatten());
+    namesakes
+        .into_iter()
+        .filter_map(|found| other.get(found.or_else(|| left.pop_first())?))
+        .copied()
+        .collect()
 }
 
 /// Puts `placeholder` into every scalar that differs. Returns whether nothing else does.
