@@ -130,6 +130,7 @@ pub(super) fn combine(first: QuorumStatus, second: QuorumStatus) -> QuorumStatus
     }
     let rejected: BTreeSet<Label> = first.rejected.into_iter().chain(second.rejected).collect();
     QuorumStatus {
+        ignores_an_author: first.ignores_an_author || second.ignores_an_author,
         required: places.into_iter().map(|(role, count)| RoleRequirement { role, count }).collect(),
         counted,
         missing: open

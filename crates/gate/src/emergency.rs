@@ -75,6 +75,7 @@ pub(super) fn find(
         }],
         missing: Vec::new(),
         rejected: count(usual)?.rejected,
+        ..QuorumStatus::default()
     };
     let basis = Basis::Emergency(Emergency {
         approval: approval.approval_id.clone(),

@@ -290,8 +290,7 @@ pub(super) fn find(
         approval: approval.approval_id.clone(),
         self_approved: false,
     }];
-    let quorum =
-        QuorumStatus { required: Vec::new(), counted, missing: Vec::new(), rejected: Vec::new() };
+    let quorum = QuorumStatus { counted, ..QuorumStatus::default() };
     Ok(Exception { basis: Basis::Unsigned(merge.clone()), approval, quorum })
 }
 

@@ -48,7 +48,7 @@ pub struct ApprovalsView<'a> {
 /// Lists given and missing approvals, and rejections. `open` is whether the plan can be approved.
 pub(super) fn quorum_lines(view: &ApprovalsView<'_>, open: bool) -> Vec<Line> {
     let ApprovalsView { standing, expires, ignored: _, reasons: _ } = *view;
-    let QuorumStatus { required, counted, missing, rejected } = standing;
+    let QuorumStatus { required, counted, missing, rejected, .. } = standing;
     let mut lines = Vec::new();
     if open {
         let needed: u64 = required.iter().map(|demand| u64::from(demand.count)).sum();

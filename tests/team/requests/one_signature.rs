@@ -459,7 +459,8 @@ fn people_with_roles_in_different_environments_each_sign_once() {
     let team = with_staging();
     rewrite_rules(&team, "ssh-keygen -q -t ed25519 -N '' -f ../dave; cs trust add dave --key ../dave.pub --role developer
         cs trust quorum staging --require developer=1");
-    team.says(&format!("{EDIT_ALL}; check || approve bob; check"), 11, "1 × developer");
+    let said = team.says(&format!("{EDIT_ALL}; check || approve bob; check"), 11, "1 × developer");
+    assert!(!said.contains("do not count"), "{said}");
     team.says("approve dave; check", 0, "may be merged");
     assert_eq!(signatures(&team), 2);
 }

@@ -19,15 +19,15 @@ use crate::standing::manage;
 
 const PLAN_THE_BRANCH: &str = "on the pull request's branch, run `countersign plan --base BRANCH` (BRANCH is what it merges into, such as main), and commit plans/";
 
-/// The usual reason for [`has_uncounted_approval`].
+/// The reason for [`has_uncounted_approval`].
 pub(crate) const AUTHORS_DO_NOT_COUNT: &str =
     "approvals by the authors of the pull request or of its edits do not count";
 
-/// Whether a plan misses its quorum, and has an approval that is no part of the count.
+/// Whether a plan misses its quorum, and has an approval of an author.
 pub(crate) fn has_uncounted_approval(plan: &ExaminedPlan) -> bool {
     let Some(checks) = plan.checks() else { return false };
     plan.objections().iter().any(PlanObjection::is_below_quorum)
-        && checks.quorum().is_some_and(|quorum| quorum.counted.len() < checks.approvals().len())
+        && checks.quorum().is_some_and(|quorum| quorum.ignores_an_author)
 }
 
 /// Whether the people who could still approve are fewer than the approvals that are missing.

@@ -51,7 +51,7 @@ pub struct MissingApprovals {
 }
 
 /// A plan's progress toward its quorum.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct QuorumStatus {
     /// The trust root's requirements, raised by policy. Sorted by role.
@@ -62,6 +62,9 @@ pub struct QuorumStatus {
     pub missing: Vec<MissingApprovals>,
     /// Who has rejected the plan, among its requester and the people with a required role. Sorted.
     pub rejected: Vec<Label>,
+    /// Whether an approval is missing that an author has given.
+    #[serde(skip)]
+    pub ignores_an_author: bool,
 }
 
 impl QuorumStatus {
@@ -215,7 +218,7 @@ pub fn count(root: &TrustRoot, question: &QuorumInputs<'_>) -> Result<QuorumStat
     rejected.extend(requester.map(Principal::person));
     rejected.retain(|id| said(id) == Some(Decision::Reject));
     let rejected = rejected.into_iter().cloned().collect();
-    eligible.retain(|id, _| !excluded.contains(id));
+    let left_out: Vec<_> = eligible.extract_if(.., |id, _| excluded.contains(id)).collect();
 
     // Assign approvers first, so that they keep their slots. The others are added only to move
     // approvers with several roles to the slots that leave the quorum easiest to complete.
@@ -249,7 +252,11 @@ pub fn count(root: &TrustRoot, question: &QuorumInputs<'_>) -> Result<QuorumStat
     }
     let required =
         demands.into_iter().map(|(role, count)| RoleRequirement { role, count }).collect();
-    Ok(QuorumStatus { required, counted, missing, rejected })
+    let ignores_an_author = left_out.iter().any(|(id, person)| {
+        said(id) == Some(Decision::Approve)
+            && missing.iter().any(|open| person.has_role(&open.role))
+    });
+    Ok(QuorumStatus { required, counted, missing, rejected, ignores_an_author })
 }
 
 /// Whether the `people` other than `excluded` can fill every required place.

@@ -198,6 +198,7 @@ pub(super) fn verdict(deny: Value, warn: Value, raise: Value) -> Verdict {
 /// Someone is missing, somebody is there.
 pub(super) fn standing() -> QuorumStatus {
     QuorumStatus {
+        ignores_an_author: false,
         required: vec![
             RoleRequirement { role: label("dba"), count: 1 },
             RoleRequirement { role: label("sre"), count: 1 },
