@@ -251,6 +251,23 @@ fn a_deleted_binding_of_a_cloud_role_needs_people_at_any_class() {
 }
 
 #[test]
+fn an_outage_in_staging_is_none_where_it_is_overridden() {
+    let team = with_sign_from("prod staging");
+    rewrite_rules(
+        &team,
+        "echo 'replicas: [{name: api, count: 3}]' >> overlay/kustomization.yaml
+        ssh-keygen -q -t ed25519 -N '' -f ../dave; cs trust add dave --key ../dave.pub --role developer
+        cs trust quorum staging --require developer=1",
+    );
+    let text = team.ok("sed -i 's/replicas: 2/replicas: 0/' base/api.yaml; cs -q diff");
+    assert!(text.starts_with("OUTAGE in staging") && !text.contains("Perhaps"), "{text}");
+    team.ok("cs -q diff --env prod --fail-on outage");
+    // Its approvers still sign the edit.
+    team.says("check || true; approve dave; check", 11, "missing: 1 × approver");
+    team.says("approve bob; check", 0, "may be merged");
+}
+
+#[test]
 fn an_overridden_edit_is_not_told_as_a_fact() {
     let team = with_sign_from("prod staging");
     rewrite_rules(

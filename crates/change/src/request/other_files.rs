@@ -78,12 +78,20 @@ impl ChangeSet {
         let mut objects = readable_objects(&unbound, config);
         // Equal builds show that the object stays: what goes is a patch, or a copy that nothing uses.
         objects.retain(|object| !object.after.is_null() || !self.is_explained_by_build(object));
+        if !objects.is_empty() {
+            let built_elsewhere = self.built_object_names(|other| other != environment);
+            objects.retain(|object| {
+                // An edit that shows in no build at all may be one that our builds get wrong.
+                let may_show_elsewhere =
+                    built_elsewhere.contains(&name_of(object)) || !self.not_built.is_empty();
+                !(may_show_elsewhere && self.is_overridden(object, environment, config))
+            });
+        }
 
         // The plan of the target has the diff of what it cannot build, and no objects for policies.
-        let built = self.built_object_names(environment);
+        let built = self.built_object_names(|own| own == environment);
         let mut unbuilt = readable_objects(&of_unknown_effect, config);
-        unbuilt
-            .retain(|one| !built.contains(&(one.resource.kind.clone(), one.resource.name.clone())));
+        unbuilt.retain(|object| !built.contains(&name_of(object)));
         let with_objects: BTreeSet<&String> = unbuilt.iter().flat_map(|one| &one.paths).collect();
         of_unknown_effect.retain(|source| with_objects.contains(&source.change.path));
 
@@ -132,16 +140,30 @@ impl ChangeSet {
         sources.all(|source| !source.readers.is_empty() && source.shared_by.is_empty())
     }
 
-    /// The kinds and names of the built objects that change in an environment. A build may give
+    /// Whether an environment builds the files of an object, and comes out the same.
+    fn is_overridden(&self, object: &EditedObject, environment: &Label, config: &Config) -> bool {
+        object.paths.iter().all(|path| {
+            self.sources.get(path).is_some_and(|source| {
+                source.readers.iter().any(|reader| reader.0 == *environment)
+                    && self.leaves_unchanged(environment, source, config)
+            })
+        })
+    }
+
+    /// The kinds and names of the built objects that change in some environments. A build may give
     /// them another namespace than their source has.
-    fn built_object_names(&self, environment: &Label) -> BTreeSet<(String, String)> {
-        let own = self.built.iter().filter(|(name, _)| name.0 == *environment);
+    fn built_object_names(&self, is_wanted: impl Fn(&Label) -> bool) -> BTreeSet<(String, String)> {
+        let own = self.built.iter().filter(|(name, _)| is_wanted(&name.0));
         let files = own.flat_map(|(_, built)| &built.files);
         let texts = files.filter_map(|file| file.after.as_deref().or(file.before.as_deref()));
         let resources =
             texts.filter_map(|text| ResourceRef::from_object(&first_document(text).ok()??));
         resources.map(|resource| (resource.kind, resource.name)).collect()
     }
+}
+
+fn name_of(object: &EditedObject) -> (String, String) {
+    (object.resource.kind.clone(), object.resource.name.clone())
 }
 
 impl TextChange {
