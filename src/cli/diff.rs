@@ -200,8 +200,8 @@ pub(super) fn run(args: &DiffArgs, session: &mut Session<'_, '_>) -> Result<Code
         Input::Current if args.paths.is_empty() => compare_current(&mut rules, session)?,
         Input::Current => compare_current_paths(&args.paths, &mut rules, session)?,
     };
-    // The command may render only one of several environments.
-    let subject = if args.render.is_some() {
+    // The command may render only one of several environments. A project also renders its own targets.
+    let subject = if args.render.is_some() && !rules.is_project() {
         format!("{subject}, as the command renders it")
     } else {
         subject
