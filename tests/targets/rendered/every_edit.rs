@@ -351,7 +351,7 @@ sops:\n  age:\n    - recipient: age1first\n";
 fn an_unrendered_secret_of_sops_shows_its_keys_unless_a_value_is_in_clear_text() {
     let value = "ENC[AES256_GCM,data:b2xk,iv:aXY=,tag:dGFn,type:str]";
     let file = format!(
-        "apiVersion: v1\nkind: Secret\nmetadata:\n  # Was Autumn-mule\n  name: db\nstringData:\n  user: {value}\nsops:\n  pgp:\n    - enc: |-\n        \
+        "apiVersion: v1\nkind: Secret\nmetadata:\n  creationTimestamp: null\n  # Was Autumn-mule\n  name: db\nstringData:\n  user: {value}\nsops:\n  pgp:\n    - enc: |-\n        \
         -----BEGIN PGP MESSAGE-----\n\n        hQIMA8g2\n        -----END PGP MESSAGE-----\n"
     );
     let team = without_project(&[
@@ -368,6 +368,8 @@ fn an_unrendered_secret_of_sops_shows_its_keys_unless_a_value_is_in_clear_text()
         "/name: db/a\\  annotations: {applied: Autumn-mule}",
         "/name: db/a\\  annotations:\\n    applied: Autumn-mule",
         "/name: db/a\\  stringData:\\n    name: Autumn-mule",
+        "/name: db/a\\  labels:\\n    app: db\\n  dsn: Autumn-mule",
+        "/name: db/a\\  labels:\\n    app: db\\n  annotations: \\&notes\\n    old: Autumn-mule",
         "1i# Autumn-mule",
     ] {
         let text = review(&team, &format!("git checkout -q .; sed -i '{edit}' vault/db.yaml"));

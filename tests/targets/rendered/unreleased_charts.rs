@@ -69,7 +69,7 @@ fn a_value_that_is_renamed_on_both_sides_is_missed_by_the_old_chart() {
         ),
         (
             SIZE.replace(".Values.web.size", "(.Values.web).size"),
-            "makes something else of ConfigMap web",
+            "deploys its own version of ConfigMap web",
         ),
     ] {
         let team = team();

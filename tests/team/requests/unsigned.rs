@@ -277,6 +277,13 @@ fn an_overridden_edit_is_not_told_as_a_fact() {
     team.run("sed -i s/w1/w2/ overlay/kustomization.yaml; sed -i 's/replicas: 2/replicas: 0/' base/api.yaml; check");
     team.says("cat ../comment", 0, "because the edit of `base/api.yaml` changes no object");
     team.says("cat ../comment", 0, "Plan: 1 to change. Perhaps also 1 to change, which no build");
+    // Another edit of the same object does not show this one.
+    let annotate = "echo 'commonAnnotations: {a: b}' >> staging/kustomization.yaml";
+    team.says(
+        &format!("git checkout -q main -- overlay; {annotate}; cs -q diff main"),
+        0,
+        "which no build",
+    );
 }
 
 #[test]

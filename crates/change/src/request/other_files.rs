@@ -1,18 +1,22 @@
 //! The edits that an environment must sign although none of its targets has a plan for them: no target
 //! is known to read them, or the builds are equal.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use countersign_core::document::ids::Label;
 use countersign_core::document::source_edit::SourceKind;
 use countersign_manifest::document::edited_file;
 use countersign_manifest::document::effect::{FileChange, SourceScope};
+use countersign_manifest::document::json::text;
 use countersign_manifest::document::operation::ResourceRef;
 use countersign_manifest::kustomization::first_document;
 use countersign_manifest::{object, secret_values};
 use countersign_plan::check::directory::{EditedObject, edited_objects};
+use countersign_plan::diff;
 use countersign_project::config::{Config, Edition};
 use countersign_project::git::Difference;
+use serde_json::Value;
 
 use super::sources::ChangedSource;
 use super::target_edits::is_plain_cluster;
@@ -78,20 +82,19 @@ impl ChangeSet {
         let mut objects = readable_objects(&unbound, config);
         // Equal builds show that the object stays: what goes is a patch, or a copy that nothing uses.
         objects.retain(|object| !object.after.is_null() || !self.is_explained_by_build(object));
-        if !objects.is_empty() {
-            let built_elsewhere = self.built_object_names(|other| other != environment);
-            objects.retain(|object| {
-                // An edit that shows in no build at all may be one that our builds get wrong.
-                let may_show_elsewhere =
-                    built_elsewhere.contains(&name_of(object)) || !self.not_built.is_empty();
-                !(may_show_elsewhere && self.is_overridden(object, environment, config))
-            });
-        }
+        // For the gate, an edit that shows in no build at all may be one that our builds get wrong. Only
+        // `diff --env` leaves targets unbuilt, and it tells of one environment alone.
+        let built_updates = LazyCell::new(|| self.built_updates());
+        objects.retain(|object| {
+            !(self.is_overridden(object, environment, config)
+                && (!self.not_built.is_empty() || shows_in(object, &built_updates)))
+        });
 
         // The plan of the target has the diff of what it cannot build, and no objects for policies.
-        let built = self.built_object_names(|own| own == environment);
+        let built = self.built_object_names(environment);
         let mut unbuilt = readable_objects(&of_unknown_effect, config);
-        unbuilt.retain(|object| !built.contains(&name_of(object)));
+        unbuilt
+            .retain(|one| !built.contains(&(one.resource.kind.clone(), one.resource.name.clone())));
         let with_objects: BTreeSet<&String> = unbuilt.iter().flat_map(|one| &one.paths).collect();
         of_unknown_effect.retain(|source| with_objects.contains(&source.change.path));
 
@@ -150,10 +153,17 @@ impl ChangeSet {
         })
     }
 
-    /// The kinds and names of the built objects that change in some environments. A build may give
+    /// The old and the new version of each built object that has both, in all environments.
+    fn built_updates(&self) -> Vec<[Value; 2]> {
+        let parse = |side: &Option<Vec<u8>>| first_document(side.as_deref()?).ok()?;
+        let files = self.built.values().flat_map(|built| &built.files);
+        files.filter_map(|file| Some([parse(&file.before)?, parse(&file.after)?])).collect()
+    }
+
+    /// The kinds and names of the built objects that change in an environment. A build may give
     /// them another namespace than their source has.
-    fn built_object_names(&self, is_wanted: impl Fn(&Label) -> bool) -> BTreeSet<(String, String)> {
-        let own = self.built.iter().filter(|(name, _)| is_wanted(&name.0));
+    fn built_object_names(&self, environment: &Label) -> BTreeSet<(String, String)> {
+        let own = self.built.iter().filter(|(name, _)| name.0 == *environment);
         let files = own.flat_map(|(_, built)| &built.files);
         let texts = files.filter_map(|file| file.after.as_deref().or(file.before.as_deref()));
         let resources =
@@ -162,8 +172,17 @@ impl ChangeSet {
     }
 }
 
-fn name_of(object: &EditedObject) -> (String, String) {
-    (object.resource.kind.clone(), object.resource.name.clone())
+/// Whether a built object gets every edit of this one. An overlay may add to its name.
+fn shows_in(object: &EditedObject, built_updates: &[[Value; 2]]) -> bool {
+    let edits = diff::fields(&object.before, &object.after);
+    built_updates.iter().any(|[old, new]| {
+        text(new, "/kind") == object.resource.kind
+            && text(new, "/metadata/name").contains(&object.resource.name)
+            && edits.iter().all(|edit| {
+                let [was, is] = [old, new].map(|side| side.pointer(edit.path.as_str()));
+                was != is && is == edit.after.as_ref()
+            })
+    })
 }
 
 impl TextChange {

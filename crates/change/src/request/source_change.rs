@@ -168,12 +168,14 @@ fn is_clear_comment(line: &&str) -> bool {
 }
 
 /// Whether a line has the type, the name or a label of a Secret. An annotation may have a copy of its values.
-fn is_public_field(section: &str, parent: &str, line: &str) -> bool {
-    let Some((key, value)) = line.split_once(": ") else { return false };
-    let is_public = match (section, parent) {
-        ("metadata:", "metadata:") => matches!(key.trim_start(), "name" | "namespace"),
-        ("metadata:", "labels:") => true,
-        _ => matches!(key, "apiVersion" | "kind" | "type"),
+/// `outer` has the lines that it is nested in.
+fn is_public_field(outer: &[&str], line: &str) -> bool {
+    let Some((key, value)) = line.trim_start().split_once(": ") else { return false };
+    let is_public = match outer {
+        [] => matches!(key, "apiVersion" | "kind" | "type"),
+        ["metadata:"] => matches!(key, "creationTimestamp" | "name" | "namespace"),
+        ["metadata:", field] => field.trim_start() == "labels:",
+        _ => false,
     };
     is_public && !value.contains([' ', '{', '[', '|', '>'])
 }
@@ -181,17 +183,15 @@ fn is_public_field(section: &str, parent: &str, line: &str) -> bool {
 /// Whether a file of SOPS has a value that is not encrypted, and may be a secret by mistake.
 fn has_clear_value(text: &str) -> bool {
     let is_secret = text.lines().any(|line| line.trim_end() == "kind: Secret");
-    let (mut section, mut parent) = ("", "");
+    let indentation = |line: &str| line.len() - line.trim_start_matches(' ').len();
+    let mut outer = Vec::new();
     let lines = text.lines().map(str::trim_end);
     lines.filter(|line| !line.is_empty() && !is_clear_comment(line)).any(|line| {
-        if !line.starts_with(' ') {
-            section = line;
-        }
-        if line.ends_with(':') {
-            parent = line.trim_start();
-        }
+        while outer.pop_if(|above: &mut &str| indentation(above) >= indentation(line)).is_some() {}
+        let describes_secret = is_secret && is_public_field(&outer, line);
+        let section = outer.first().copied().unwrap_or(line);
         let is_in_metadata = section == "sops:" || section.starts_with("sops_");
-        let describes_secret = is_secret && is_public_field(section, parent, line);
+        outer.push(line);
         let (key, value) = line.split_once(CIPHERTEXT_START).unwrap_or((line, ""));
         let is_encrypted =
             value.ends_with(']') && !value.contains(' ') && !key.contains(['{', '[']);

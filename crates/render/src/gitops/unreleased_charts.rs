@@ -56,7 +56,7 @@ impl Engine {
                 }
                 KeptChart::Differs { waiting, deleted, altered } => {
                     warnings.extend(objects_warning(new, "deletes", &deleted));
-                    warnings.extend(objects_warning(new, "makes something else of", &altered));
+                    warnings.extend(objects_warning(new, "deploys its own version of", &altered));
                     Waiting::Only(waiting)
                 }
             };

@@ -22,7 +22,7 @@ pub(in crate::gitops) enum KeptChart {
         waiting: BTreeSet<ObjectName>,
         /// Both the old and the new release have these.
         deleted: BTreeSet<ObjectName>,
-        /// These are like those of neither release.
+        /// These are added or changed, and are like those of neither release.
         altered: BTreeSet<ObjectName>,
     },
 }

@@ -39,8 +39,11 @@ static RANDOM: LazyLock<Option<Regex>> =
 static FEW_RESULTS: LazyLock<Option<Regex>> =
     LazyLock::new(|| calls(r"randInt|randNumeric +[1-4]|randA\w* +[12]"));
 
-/// Unlike `range`, these functions do not sort the members of a map.
-static UNORDERED: LazyLock<Option<Regex>> = LazyLock::new(|| calls("keys|values"));
+/// A loop over `keys` or `values`, which do not sort. Any other chart must keep its order, or the digests in its
+/// earlier plans would no longer match.
+static UNORDERED: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"(?-u)\{\{-?\s*range\s+([$\w, ]+:=\s*)?\(?(keys|values)\s[^|}]*\}\}").ok()
+});
 
 static CLUSTER: LazyLock<Option<Regex>> = LazyLock::new(|| {
     calls(r#"lookup|[$.\w)"]*(Capabilities|IsUpgrade|IsInstall|Release\.Revision)"#)
