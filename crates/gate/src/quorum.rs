@@ -251,6 +251,11 @@ pub(super) fn quorum_refusals(
     let spent = faults.iter().any(|(_, fault)| matches!(fault, ApprovalError::Spent(_)));
     let told = |(name, fault): &(&str, &ApprovalError)| ((*name).to_owned(), fault.to_string());
     let faults = faults.iter().map(told).collect();
-    refusals.push(Refusal::BadApproval { standing: quorum.clone(), faults, unknown, spent });
+    refusals.push(Refusal::BadApproval {
+        standing: Box::new(quorum.clone()),
+        faults,
+        unknown,
+        spent,
+    });
     refusals
 }

@@ -152,7 +152,7 @@ pub enum Refusal {
     #[error("{}", describe_bad_approvals(.standing, .faults.len(), *.spent))]
     BadApproval {
         /// The quorum status.
-        standing: QuorumStatus,
+        standing: Box<QuorumStatus>,
         /// The file name of each invalid approval, and why it does not count.
         faults: Vec<(String, String)>,
         /// Whether one of them is signed by an unknown key.
