@@ -88,7 +88,8 @@ spec: {{selector: {{matchLabels: {{a: b}}}}, template: {{metadata: {{labels: {{a
         );
         let chart = [("chart/Chart.yaml", CHART), ("chart/templates/hook.yaml", &hook)];
         let of_argo_cd = application("path: chart");
-        let of_flux = [("cluster/app.yaml", FLUX), ("app/release.yaml", RELEASE)];
+        let release = RELEASE.replace("./chart,", "./chart, reconcileStrategy: Revision,");
+        let of_flux = [("cluster/app.yaml", FLUX), ("app/release.yaml", release.as_str())];
         for deployer in [&[("root/app.yaml", of_argo_cd.as_str())][..], &of_flux] {
             let team = without_project(&[&chart, deployer].concat());
             let text = review(&team, "sed -i s/1.4/1.5/ chart/templates/hook.yaml");
