@@ -141,10 +141,10 @@ fn every_environment_that_reads_a_file_signs_even_if_its_build_is_equal() {
     team.says(
         "sed -i s/web:1.0/web:2.0/ base/web.yaml; check",
         11,
-        "base/web.yaml: plan one-other-files-prod is not approved",
+        "base/web.yaml: plan one-change is not approved",
     );
     team.ok("cs approve plans/one-staging --key ../bob --digest $(sha256sum plans/one-staging/plan.json | cut -c 1-64)");
-    team.says("check", 11, "plan one-other-files-prod is not approved");
+    team.says("check", 11, "plan one-change is not approved");
     team.says("approve bob; check", 0, "may be merged");
 
     team.says(
