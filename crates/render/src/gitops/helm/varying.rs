@@ -39,8 +39,8 @@ static RANDOM: LazyLock<Option<Regex>> =
 static FEW_RESULTS: LazyLock<Option<Regex>> =
     LazyLock::new(|| calls(r"randInt|randNumeric +[1-4]|randA\w* +[12]"));
 
-/// A loop over `keys` or `values`, which do not sort. Any other chart must keep its order, or the digests in its
-/// earlier plans would no longer match.
+/// A loop over `keys` or `values`, which do not sort. Any other chart must keep its order, because stored plans
+/// hold its digest.
 static UNORDERED: LazyLock<Option<Regex>> = LazyLock::new(|| {
     Regex::new(r"(?-u)\{\{-?\s*range\s+([$\w, ]+:=\s*)?\(?(keys|values)\s[^|}]*\}\}").ok()
 });
