@@ -115,7 +115,7 @@ const CLOUD_BINDING_RULE: &str = "crossplane.revokes";
 pub(crate) const RELAXED_RULE: &str = "pod.relaxed";
 
 /// The explanation of a rolling restart.
-pub(crate) const RESTARTS_PODS: &str = "restarts its pods";
+pub const RESTARTS_PODS: &str = "restarts its pods";
 
 /// The explanation of a restart that may stop all pods of a workload.
 pub(crate) const UNKNOWN_NUMBER_RESTARTS: &str =
@@ -125,7 +125,7 @@ pub(crate) const UNKNOWN_NUMBER_RESTARTS: &str =
 pub const ROLLOUT_RULE: &str = "workload.rolls";
 
 /// The explanation of the one restart that clients notice, which its class does not tell from others.
-pub(crate) const ONLY_POD_DOWN: &str = "its only pod is down while it restarts";
+pub const ONLY_POD_DOWN: &str = "its only pod is down while it restarts";
 
 /// The explanation of a new template for a Deployment without replicas in a cluster.
 pub(crate) const ROLLOUTS_UNREAD: &str = "has no replicas, but restarts the pods of any Rollout that refers to it; Rollouts were not read";

@@ -62,6 +62,10 @@ fn a_service_may_lose_a_port_that_its_last_user_gives_up() {
     signed_row(&mut table, "the route goes", &routed.clone().delete(ROUTE), "R~", ".");
     let other_port = without_admin(&service, route("a.example", 8080));
     signed_row(&mut table, "the route has another port", &other_port, "R~", ".");
+    let ports = json!([{"name": "http", "port": 80}]);
+    let repaired = folder([service.clone(), route("a.example", 80)]);
+    let repaired = repaired.update("/Service/shop/api", "/spec/ports", ports);
+    signed_row(&mut table, "the route asked for the new port", &repaired, "R~", ".");
     table.row("no user is known", &other_port.clone().without(ROUTE), "O~", ".");
     let hooks =
         json!({"webhooks": [{"clientConfig": {"service": {"name": "api", "namespace": "shop"}}}]});

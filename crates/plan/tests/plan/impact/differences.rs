@@ -194,6 +194,32 @@ fn reading_a_secret_by_its_name_in_every_namespace_is_an_escalation() {
 }
 
 #[test]
+fn a_role_binding_gives_a_cluster_role_only_in_its_namespace() {
+    let rules = json!([{"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": ["tls"]}]);
+    let role = object(RBAC, "ClusterRole", "", json!({"rules": rules}));
+    let binding = json!({"roleRef": {"kind": "ClusterRole", "name": "x"},
+        "subjects": [{"kind": "ServiceAccount", "namespace": "shop", "name": "web"}]});
+    for (kind, namespace, escalates) in
+        [("RoleBinding", "shop", false), ("ClusterRoleBinding", "", true)]
+    {
+        let binding = object(RBAC, kind, namespace, binding.clone());
+        let outcome = Trial::empty().create(role.clone()).create(binding).run();
+        for name in ["ClusterRole//x".to_owned(), format!("{kind}/{namespace}/x")] {
+            let flags = &outcome.of(&format!("rbac.authorization.k8s.io/{name}")).flags;
+            assert_eq!(flags.contains(&Flag::Escalation), escalates, "{name} with a {kind}");
+        }
+    }
+}
+
+#[test]
+fn a_pod_security_policy_holds_no_data() {
+    let name = "policy/PodSecurityPolicy//x";
+    let policy =
+        object("policy/v1beta1", "PodSecurityPolicy", "", json!({"spec": {"privileged": false}}));
+    assert_eq!(Trial::empty().with(policy).delete(name).run().of(name).class, Class::Disruptive);
+}
+
+#[test]
 fn capabilities_in_place_of_a_privileged_container_are_no_gain() {
     let context = format!("{CONTAINER}/securityContext");
     let trial = agent().live(AGENT, &context, json!({"privileged": true}));

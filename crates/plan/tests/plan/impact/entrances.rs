@@ -263,3 +263,32 @@ fn only_a_load_balancer_that_exists_can_lose_its_address() {
         assert!(is_outage || outcome.of(SERVICE).is_unconfirmed());
     }
 }
+
+#[test]
+fn a_listener_that_admits_fewer_routes_exposes_nothing_and_one_that_admits_more_drops_none() {
+    const GATEWAY: &str = "gateway.networking.k8s.io/Gateway/shop/x";
+    let teams = |values: &[&str]| {
+        let selector =
+            json!({"matchExpressions": [{"key": "team", "operator": "In", "values": values}]});
+        json!({"namespaces": {"from": "Selector", "selector": selector}})
+    };
+    let kinds = |names: &[&str]| json!({"kinds": Value::from_iter(names.iter().map(|kind| json!({"kind": kind})))});
+    let edit = |old: &Value, new: &Value| {
+        let listener =
+            json!({"name": "http", "port": 80, "protocol": "HTTP", "allowedRoutes": old});
+        let spec = json!({"listeners": [listener]});
+        let gateway = folder([custom("gateway.networking.k8s.io/v1", "Gateway", spec)]);
+        let outcome = gateway.update(GATEWAY, "/spec/listeners/0/allowedRoutes", new.clone()).run();
+        let gateway = outcome.of(GATEWAY);
+        (gateway.class == Class::Outage, gateway.flags.contains(&Flag::Exposure))
+    };
+    for (narrow, wide) in [
+        (teams(&["shop"]), teams(&["shop", "wiki"])),
+        (teams(&["shop"]), json!({"namespaces": {"from": "All"}})),
+        (kinds(&["HTTPRoute"]), kinds(&["HTTPRoute", "GRPCRoute"])),
+    ] {
+        assert_eq!(edit(&wide, &narrow), (true, false), "to {narrow}");
+        assert_eq!(edit(&narrow, &wide), (false, true), "to {wide}");
+    }
+    assert_eq!(edit(&teams(&["shop"]), &teams(&["wiki"])), (true, true));
+}

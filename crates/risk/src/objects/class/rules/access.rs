@@ -48,11 +48,13 @@ fn flag_new_permissions(
     rule: &str,
     out: &mut Findings,
 ) {
-    let reach = Reach::of_role(context.kind());
+    let is_role = context.kind() == "Role";
+    let is_namespaced = is_role || grants::is_new_and_bound_in_namespaces(context);
+    let reach = if is_namespaced { Reach::Namespace } else { Reach::Wide };
     let is_held = super::evidence::is_shown(context, Evidence::AlreadyHeld);
     if let Some(permission) = widened.takeover(reach).filter(|_| !is_held) {
         // The accounts of a system namespace control the cluster.
-        let is_confined = reach == Reach::Namespace && !super::metadata::is_system(context);
+        let is_confined = is_role && !super::metadata::is_system(context);
         let place = if is_confined { " in its namespace" } else { "" };
         let verb = if widened.is_known_takeover() { "is" } else { "may be" };
         let says = format!("may {permission}, which {verb} enough to take over{place}");
@@ -350,7 +352,9 @@ fn describe_escalation(context: &RuleContext<'_>, is_for_everybody: bool) -> Opt
         );
     }
     let Some(rules) = rules else { return unseen() };
-    let reach = if is_for_everybody { Reach::Wide } else { Reach::of_role(&role.kind) };
+    // A RoleBinding gives even a ClusterRole only in its own namespace.
+    let is_namespaced = context.kind() == "RoleBinding" && !is_for_everybody;
+    let reach = if is_namespaced { Reach::Namespace } else { Reach::Wide };
     let is_held = super::evidence::is_shown(context, Evidence::AlreadyHeld);
     let permissions = added_permissions(&[], rules);
     permissions

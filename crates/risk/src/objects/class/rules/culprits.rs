@@ -17,7 +17,7 @@ pub fn dangerous_parts(id: &ResourceId, object: &Value) -> Vec<Pointer> {
     let Some(pod) = template(&id.group, &id.kind, object) else {
         let escalates = |role: &Value| {
             added_permissions(&[], list(role, "/rules"))
-                .takeover(Reach::of_role(&id.kind))
+                .takeover(if id.kind == "Role" { Reach::Namespace } else { Reach::Wide })
                 .is_some()
         };
         return smallest_parts(object, &Pointer::default(), &escalates);

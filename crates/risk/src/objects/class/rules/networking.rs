@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use crate::objects::class::aliases::{CERTAIN, DISRUPTIVE, MUTATING, OUTAGE, POSSIBLE, UNKNOWN};
 use crate::objects::class::change_kind::ChangeKind;
+use crate::objects::class::net_effect::network_policies::selector_covers;
 use crate::objects::class::rule_context::{Findings, RuleContext};
 use crate::objects::facts::edge_types;
 use crate::objects::facts::references::{self, managed_by};
@@ -47,20 +48,22 @@ fn check_listeners(context: &RuleContext<'_>, out: &mut Findings) {
         }
     }
     if let Some(listener) =
-        after.iter().find(|new| !before.iter().any(|old| is_same_entrance(old, new)))
+        after.iter().find(|new| !before.iter().any(|old| lets_in_no_more(old, new)))
     {
         let says = format!("is reached through the listener {}", name(listener));
         out.flag(Flag::Exposure, "traffic.way-added", says);
     }
 }
 
-/// Other certificates or further options of TLS let nobody else in.
-fn is_same_entrance(old: &Value, new: &Value) -> bool {
-    let [old_fields, new_fields] =
-        [old, new].map(|listener| members(listener, "").filter(|(field, _)| *field != "tls"));
+/// Other certificates, further options of TLS or fewer routes let nobody else in.
+fn lets_in_no_more(old: &Value, new: &Value) -> bool {
+    let [old_fields, new_fields] = [old, new].map(|listener| {
+        members(listener, "").filter(|(field, _)| !matches!(*field, "allowedRoutes" | "tls"))
+    });
     let client_check = "/tls/frontendValidation";
     let mut options = members(old, "/tls/options");
     old_fields.eq(new_fields)
+        && admits_routes_of(old, new)
         && options.all(|option| members(new, "/tls/options").any(|kept| kept == option))
         && old.pointer(client_check) == new.pointer(client_check)
 }
@@ -80,19 +83,37 @@ fn describe_listener_loss(old: &Value, new: Option<&Value>) -> Option<String> {
             return Some(format!("no longer serves its clients ({field}: {values})"));
         }
     }
-    let [old_scope, scope] =
-        [old, new].map(|side| match text(side, "/allowedRoutes/namespaces/from") {
-            "" => ("Same", None),
-            from => (from, side.pointer("/allowedRoutes/namespaces/selector")),
-        });
-    let kinds = |side| list(side, "/allowedRoutes/kinds");
-    if (old_scope != scope && scope.0 != "All") || kinds(old) != kinds(new) {
-        let from = quote::name(scope.0);
-        return Some(format!(
+    (!admits_routes_of(new, old)).then(|| {
+        let from = quote::name(admitted_namespaces(new));
+        format!(
             "admits other routes (namespaces: {from}), and drops those that it no longer admits"
-        ));
+        )
+    })
+}
+
+/// `Same`, `Selector` or `All`.
+fn admitted_namespaces(listener: &Value) -> &str {
+    match text(listener, "/allowedRoutes/namespaces/from") {
+        "" => "Same",
+        from => from,
     }
-    None
+}
+
+/// Whether a listener admits all routes that another does.
+fn admits_routes_of(wide: &Value, narrow: &Value) -> bool {
+    let selectors = [wide, narrow].map(|side| side.pointer("/allowedRoutes/namespaces/selector"));
+    let has_namespaces = match ([wide, narrow].map(admitted_namespaces), selectors) {
+        (["All", _] | ["Same", "Same"], _) => true,
+        (["Selector", "Selector"], [Some(wide), Some(narrow)]) => selector_covers(wide, narrow),
+        ([wide, narrow], [wide_selector, narrow_selector]) => {
+            wide == narrow && wide_selector == narrow_selector
+        }
+    };
+    // Without a list, the protocol decides the kinds.
+    let [wide_kinds, kinds] = [wide, narrow].map(|side| list(side, "/allowedRoutes/kinds"));
+    has_namespaces
+        && wide_kinds.is_empty() == kinds.is_empty()
+        && kinds.iter().all(|kind| wide_kinds.contains(kind))
 }
 
 /// Checks for backends that will not exist after the plan is applied.

@@ -49,12 +49,6 @@ pub(super) enum Reach {
     Wide,
 }
 
-impl Reach {
-    pub(super) fn of_role(kind: &str) -> Self {
-        if kind == "Role" { Self::Namespace } else { Self::Wide }
-    }
-}
-
 impl AddedPermissions {
     /// The first that is enough to take over. Applications read their own Secrets by name all the time.
     pub(super) fn takeover(&self, reach: Reach) -> Option<&String> {

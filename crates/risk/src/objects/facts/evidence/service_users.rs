@@ -46,10 +46,9 @@ pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
         return None;
     }
     let key = |port| (number(port, "/port"), protocol(port));
-    let new_ports = list(change.after, "/spec/ports");
-    let old_ports = list(change.before, "/spec/ports").iter();
-    let (kept, lost): (Vec<_>, Vec<_>) =
-        old_ports.partition(|old| new_ports.iter().any(|new| key(new) == key(old)));
+    let [mut lost, remaining] =
+        [change.before, change.after].map(|service| Vec::from_iter(list(service, "/spec/ports")));
+    lost.retain(|old| remaining.iter().all(|new| key(new) != key(old)));
     if lost.is_empty() {
         return None;
     }
@@ -66,7 +65,9 @@ pub(super) fn of_lost_ports(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
             None => true,
             Some(Use::Address) => false,
             Some(Use::Monitor(monitor)) => !lost.iter().any(|port| scrapes(monitor, port)),
-            Some(Use::Reference(user)) => has_any_port(user, &kept) && !has_any_port(user, &lost),
+            Some(Use::Reference(user)) => {
+                has_any_port(user, &remaining) && !has_any_port(user, &lost)
+            }
         };
         let is_mentioned = |object| lost.iter().any(|port| mentions(object, change, port));
         if !is_served || node.after.is_some_and(is_mentioned) {
