@@ -204,6 +204,8 @@ fn a_release_whose_templates_failed_before_is_reported_when_it_is_edited() {
     let edit = |days: u32| format!("sed -i s/400/{days}/ clusters/prod/vault.yaml");
     assert_one_warning(&team, &edit(500), "refused_values", "with or without the change");
     assert_eq!(warnings(&team, &edit(300), "refused_values"), [""; 0]);
+    let keeps_values = "sed -i 's/^spec:$/&\\n  timeout: 9m/' clusters/prod/vault.yaml";
+    assert_eq!(warnings(&team, keeps_values, "refused_values"), [""; 0]);
 }
 
 #[test]

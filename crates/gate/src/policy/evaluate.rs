@@ -232,14 +232,15 @@ fn judge(
     plan: &[u8],
     limits: WorkerLimits,
 ) -> Result<Verdict, PolicyError> {
-    match run_worker(program, request, plan, limits)? {
+    let digest = Digest::of(plan);
+    match run_worker(program, request, (plan, digest), limits)? {
         WorkerResponse::Judged(judged) => Ok(Verdict {
             deny: judged.deny,
             warn: judged.warn,
             require_approval: judged.require_approval,
             rules: judged.rules,
             cost: judged.cost,
-            ..Verdict::empty(Digest::of(plan), bundle.digest())
+            ..Verdict::empty(digest, bundle.digest())
         }),
         WorkerResponse::Refused(problems) => Err(PolicyError::Refused(problems)),
         WorkerResponse::Tested(_) => Err(PolicyError::Mismatch),
@@ -279,7 +280,7 @@ pub(super) fn run_test_request(
     request: &Request,
     limits: WorkerLimits,
 ) -> Result<Vec<TestResult>, PolicyError> {
-    match run_worker(program, request, &[], limits)? {
+    match run_worker(program, request, (&[], Digest::of(&[])), limits)? {
         WorkerResponse::Tested(mut tests) => {
             tests.extend(
                 countersign_policy::risk_rules::run_tests(bundle).map_err(PolicyError::Refused)?,
@@ -291,22 +292,18 @@ pub(super) fn run_test_request(
     }
 }
 
-/// The response of a worker to one request.
-pub(super) fn run_worker(
+/// The response of a worker to one request about a plan, which comes with its digest.
+fn run_worker(
     program: &Path,
     request: &Request,
-    plan: &[u8],
+    (plan, digest): (&[u8], Digest),
     limits: WorkerLimits,
 ) -> Result<WorkerResponse, PolicyError> {
     let plan_bytes = u64::try_from(plan.len()).unwrap_or(u64::MAX);
     let request = Request { plan_bytes, ..request.clone() };
     let head = serde_json::to_vec(&request).map_err(PolicyError::InvalidResponse)?;
-    let question = Question {
-        program: program.to_owned(),
-        limits,
-        request: Digest::of(&head),
-        plan: Digest::of(plan),
-    };
+    let question =
+        Question { program: program.to_owned(), limits, request: Digest::of(&head), plan: digest };
     let parse = |bytes: &[u8]| serde_json::from_slice(bytes).map_err(PolicyError::InvalidResponse);
     if let Some(bytes) = recent_responses::recall(&question) {
         return parse(&bytes);

@@ -2,7 +2,7 @@
 //! such as a chart that was not downloaded, is not the change's fault. Also warns of edited releases
 //! that probably do not work.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use countersign_manifest::document::effect::{ApplyErrorCause, PlanWarning, PlanWarningCause};
@@ -16,6 +16,7 @@ use super::failure::{Blame, Failure};
 use super::helm::SharedValues;
 use super::inputs::{Inputs, Refusal};
 use super::manifests::Layout;
+use super::predecessors::Predecessors;
 use super::program::Tool;
 use super::tree::join;
 use super::value::{Fields, UNKNOWN};
@@ -23,12 +24,15 @@ use crate::schema::is_placeholder;
 use crate::will_not_apply::{BuildFault, BuildReport};
 
 /// What the `changed` applications newly fail at, compared with the `old` ones.
-pub(super) fn report(old: &[&Node], changed: &[&Node], layout: &Layout<'_>) -> BuildReport {
+pub(super) fn report(
+    old: &Predecessors<'_>,
+    changed: &[&Node],
+    layout: &Layout<'_>,
+) -> BuildReport {
     let mut report = BuildReport::default();
     for node in changed {
         let application = node.application.id();
-        let namesakes = old.iter().filter(|old| old.application.id() == application);
-        let earlier = namesakes.max_by_key(|old| likeness(&old.inputs, &node.inputs));
+        let earlier = old.of(node);
         let before = earlier.map(|earlier| &earlier.inputs);
         let mut faults = new_faults(before, &node.inputs);
         // Where nothing built before, the values that a build here lacks may be the cause.
@@ -123,7 +127,9 @@ fn still_failing_release(node: &Node, before: &Inputs) -> Option<PlanWarning> {
         .first()
         .filter(|gap| gap.blame == Blame::Program && gap.reason == Tool::Helm.failure_reason())?;
     let is_old = before.gaps.iter().any(|old| old.reason == gap.reason);
-    (has_all_inputs && is_old).then(|| PlanWarning {
+    // An application that fails is also bound to the files beside its own.
+    let is_edited = after.failed_releases != before.failed_releases;
+    (has_all_inputs && is_old && is_edited).then(|| PlanWarning {
         cause: PlanWarningCause::RefusedValues,
         subject: node.application.id(),
         message: format!(
@@ -199,18 +205,15 @@ fn describe_refusal(refusal: &Refusal) -> String {
 
 impl Engine {
     /// What probably does not work in the edited releases of all applications.
-    pub(super) fn warnings_of_releases(&self, old: &[&Node], new: &[&Node]) -> Vec<PlanWarning> {
-        let key = |node: &Node| (node.application.id(), node.application.destination.clone());
-        let mut earlier: BTreeMap<_, Vec<&Inputs>> = BTreeMap::new();
-        for node in old {
-            earlier.entry(key(node)).or_default().push(&node.inputs);
-        }
+    pub(super) fn warnings_of_releases(
+        &self,
+        old: &Predecessors<'_>,
+        new: &[&Node],
+    ) -> Vec<PlanWarning> {
         let releases = new.iter().flat_map(|node| node.inputs.releases.values());
         let shared = SharedValues::among(releases.map(Arc::as_ref));
         let warnings = in_parallel(new, |node| {
-            // Applications of one name differ in the files that they read.
-            let namesakes = earlier.get(&key(node)).into_iter().flatten().copied();
-            let before = namesakes.max_by_key(|old| likeness(old, &node.inputs));
+            let before = old.in_same_cluster(node).map(|old| &old.inputs);
             self.release_warnings(&node.application.id(), before, &node.inputs, &shared)
         });
         warnings.concat()
@@ -275,14 +278,6 @@ impl Engine {
             .map(|(cause, message)| PlanWarning { cause, subject: application.to_owned(), message })
             .collect()
     }
-}
-
-/// How many releases, and then how many files, two builds have in common.
-fn likeness(old: &Inputs, new: &Inputs) -> (usize, usize) {
-    let same_releases = new.releases.iter().filter(|(name, release)| {
-        old.releases.get(*name).is_some_and(|earlier| earlier.is_same(release))
-    });
-    (same_releases.count(), new.paths.intersection(&old.paths).count())
 }
 
 /// The gaps that the files have caused, and that were not there before.

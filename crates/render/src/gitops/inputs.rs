@@ -40,6 +40,8 @@ pub(super) struct Inputs {
     pub(super) assumes_clusters: bool,
     /// The releases that were rendered, by namespace and name.
     pub(super) releases: BTreeMap<String, Arc<ChartRelease>>,
+    /// Digests of the charts and values that Helm failed on.
+    pub(super) failed_releases: BTreeSet<String>,
     /// Why parts were left out.
     pub(super) gaps: BTreeSet<Failure>,
     /// Why its releases cannot be installed, although they render.
@@ -103,6 +105,7 @@ impl Inputs {
             chart,
             assumes_clusters,
             releases,
+            failed_releases,
             gaps,
             refusals,
             empty_kustomizations,
@@ -136,6 +139,7 @@ impl Inputs {
         self.chart = self.chart.take().or(chart);
         self.assumes_clusters |= assumes_clusters;
         self.releases.extend(releases);
+        self.failed_releases.extend(failed_releases);
         self.gaps.extend(gaps);
         self.refusals.extend(refusals);
         self.empty_kustomizations.extend(empty_kustomizations);

@@ -18,6 +18,7 @@ use super::marking::Marker;
 use super::output::{Scopes, is_cluster_secret};
 use super::ownership::Transition;
 use super::placement::{Placed, path_of, unique_name};
+use super::predecessors::Predecessors;
 use super::reads::Reads;
 use super::value::{Fields, digest, merge};
 use crate::HiddenSecret;
@@ -332,8 +333,10 @@ impl Engine {
             new.iter().copied().filter(|node| !known.remove(&node.fingerprint())).collect();
         let transition = self.conclude(Transition::new(self, before, after))?;
         let marker = Marker::new(&transition, &old, &self.setup);
+        let predecessors = Predecessors::among(&old);
         // An edit of a value that a chart ignores changes no application.
-        found.report.warnings = self.conclude(Ok(self.warnings_of_releases(&old, &new)))?;
+        found.report.warnings =
+            self.conclude(Ok(self.warnings_of_releases(&predecessors, &new)))?;
         if changed.is_empty() && known.is_empty() && !marker.finds_recreation() {
             return Ok(found);
         }
@@ -344,14 +347,18 @@ impl Engine {
         let mut old_files = self.conclude(self.lay_out(&old, &old_scopes))?;
         let mut new_files = self.conclude(self.lay_out(&new, &new_scopes))?;
         self.conclude(marker.mark(&mut old_files, &mut new_files))?;
-        let mut report = super::faults::report(&old, &changed, &new_files);
+        let mut report = super::faults::report(&predecessors, &changed, &new_files);
         if self.setup.reads_more {
             self.conclude(super::marking::mark_waiting(&old_files, &mut new_files))?;
             super::faults::report_undecrypted_secrets(&old_files, &new_files, &mut report);
             super::ignored_edits::report(&old_files, &new_files, &mut report);
             report.warnings.extend(super::ignored_edits::of_suspended(&old, &changed));
         }
-        report.warnings.extend(self.unreleased_charts(&old, &new, [&old_files, &new_files]));
+        report.warnings.extend(self.unreleased_charts(
+            &predecessors,
+            &new,
+            [&old_files, &new_files],
+        ));
         report.warnings.append(&mut found.report.warnings);
         found.report = report;
         (found.before, found.after) = (to_manifests(old_files), to_manifests(new_files));

@@ -39,6 +39,7 @@ mod output;
 mod ownership;
 mod pattern;
 mod placement;
+mod predecessors;
 mod program;
 mod prune;
 mod reads;

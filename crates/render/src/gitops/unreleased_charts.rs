@@ -14,6 +14,7 @@ use super::engine::Engine;
 use super::helm::{ChartRelease, KeptChart, ObjectName};
 use super::ignored_edits;
 use super::manifests::Layout;
+use super::predecessors::Predecessors;
 use super::tree::locate;
 use super::value::Fields;
 
@@ -34,15 +35,14 @@ impl Engine {
     /// and the new side.
     pub(super) fn unreleased_charts(
         &self,
-        old: &[&Node],
+        old: &Predecessors<'_>,
         new: &[&Node],
         files: [&Layout<'_>; 2],
     ) -> BTreeSet<PlanWarning> {
-        let earlier = BTreeMap::from_iter(old.iter().map(|node| (key(node), *node)));
         let mut warnings = BTreeSet::new();
         let mut releases = BTreeMap::new();
         for new in new {
-            let Some(old) = earlier.get(&key(new)) else { continue };
+            let Some(old) = old.in_same_cluster(new) else { continue };
             let Some((old_release, new_release)) = releases_of_one_package(old, new) else {
                 continue;
             };

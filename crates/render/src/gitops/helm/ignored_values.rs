@@ -11,7 +11,7 @@ use regex::Regex;
 use serde_json::{Value, json};
 
 use super::value_names::{Naming, ValueNames};
-use super::{ChartRelease, Release, placeholder};
+use super::{ChartRelease, Release};
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::Built;
 use crate::gitops::tree::Blob;
@@ -291,14 +291,12 @@ impl Engine {
         Ok(self.rendered(&trial).ok() != Some(self.rendered(source)?))
     }
 
-    /// A digest of the objects that leaves out random values, whose placeholders differ with each input.
+    /// A digest of the objects that leaves out random values.
     fn rendered(&self, source: &ChartRelease) -> Built<String> {
         let release = Release { checks_schema: false, ..source.release.clone() };
         let output = self.template(&source.chart, &release)?;
-        self.cached(&self.entry(&output.key, "steady"), || {
-            let objects: Value =
-                self.objects(&output)?.into_iter().map(|object| object.value).collect();
-            Ok(digest(&objects.to_string().replace(&placeholder(&output.key), "")))
+        self.cached(&self.entry(&output.key, "steady-texts"), || {
+            Ok(digest(&self.steady_texts(&output)?))
         })
     }
 }

@@ -4,13 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{ChartRelease, placeholder};
+use super::ChartRelease;
+use super::varying::ObjectName;
 use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Blame, Built};
 use crate::gitops::value::Fields;
-
-/// The kind and the name that a chart gives to an object.
-pub(in crate::gitops) type ObjectName = [String; 2];
 
 /// What the old chart does with the new values.
 pub(in crate::gitops) enum KeptChart {
@@ -64,15 +62,10 @@ impl Engine {
         Ok(["name", "version"].map(|field| metadata.at(field).clone()))
     }
 
-    /// The texts of the objects, without their random values.
     fn rendered_objects(&self, of: &ChartRelease) -> Built<BTreeMap<ObjectName, BTreeSet<String>>> {
-        let output = self.template(&of.chart, &of.release)?;
-        let random = placeholder(&output.key);
         let mut texts: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-        for object in self.objects(&output)? {
-            let [kind, _, name] = object.value.identity();
-            let text = object.value.to_string().replace(&random, "");
-            texts.entry([kind, name].map(str::to_owned)).or_default().insert(text);
+        for (name, text) in self.steady_texts(&*self.template(&of.chart, &of.release)?)? {
+            texts.entry(name).or_default().insert(text);
         }
         Ok(texts)
     }

@@ -22,13 +22,13 @@ use serde_json::Value;
 
 pub(super) use chart::{Chart, is_side_values_file};
 use varying::Variation;
-pub(super) use varying::counterparts;
+pub(super) use varying::{ObjectName, counterparts};
 pub(crate) use varying::{TIME_ZONES, mask_value, placeholder};
 
 use countersign_project::config::HelmOptions;
 
 pub(super) use self::ignored_values::SharedValues;
-pub(super) use self::kept_chart::{KeptChart, ObjectName};
+pub(super) use self::kept_chart::KeptChart;
 use super::engine::Engine;
 use super::failure::{Blame, Built, Failure};
 use super::git_crypt;
@@ -228,7 +228,11 @@ impl Engine {
             Err(failure) if self.names_unknown_api(&failure, chart, release)? => {
                 return Err(Failure { blame: Blame::Unknown, ..failure });
             }
-            result => result?,
+            Err(failure) => {
+                inputs.failed_releases.insert(digest(&(&chart.digest, release)));
+                return Err(failure);
+            }
+            Ok(output) => output,
         };
         ChartRelease::record(chart, release, inputs);
         self.record_refused_values(&output, release, inputs)?;

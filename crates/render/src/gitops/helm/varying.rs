@@ -8,8 +8,9 @@ use countersign_manifest::placeholder::VARYING_VALUE;
 use regex::bytes::Regex;
 use serde_json::Value;
 
+use crate::gitops::engine::Engine;
 use crate::gitops::failure::{Built, Failure};
-use crate::gitops::output::Object;
+use crate::gitops::output::{Object, Output};
 use crate::gitops::value::{Fields, start};
 
 /// Two time zones that never have the same date.
@@ -103,6 +104,22 @@ impl Variation {
 /// an edit.
 pub(crate) fn placeholder(inputs: &str) -> String {
     format!("{VARYING_VALUE}{}", start(inputs, 32))
+}
+
+/// The kind and the name that a chart gives to an object.
+pub(in crate::gitops) type ObjectName = [String; 2];
+
+impl Engine {
+    /// The text of each object without its random values, whose placeholders differ with each input.
+    pub(super) fn steady_texts(&self, output: &Output) -> Built<Vec<(ObjectName, String)>> {
+        let random = placeholder(&output.key);
+        let texts = self.objects(output)?.into_iter().map(|object| {
+            let [kind, _, name] = object.value.identity();
+            let name = [kind, name].map(|part| part.replace(&random, ""));
+            (name, object.value.to_string().replace(&random, ""))
+        });
+        Ok(texts.collect())
+    }
 }
 
 /// Puts `placeholder` into every field that differs in another run.
