@@ -7,6 +7,7 @@ mod moved_targets;
 mod removed_targets;
 mod report;
 mod targets;
+mod unused_targets;
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use crate::scalar::{PlainScalar, parse_plain};
 
-/// Indentation widths, in columns.
+/// The layout of block style. Widths are in columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Indent {
     /// From a key to its nested keys.
@@ -16,11 +16,13 @@ pub struct Indent {
     pub item: usize,
     /// A list of scalars that is no wider than this stays on the line of its key.
     pub inline_list: usize,
+    /// In a block map, these keys come before the others, which are sorted.
+    pub leading_keys: &'static [&'static str],
 }
 
 impl Default for Indent {
     fn default() -> Self {
-        Self { map: 2, list: 2, item: 2, inline_list: 0 }
+        Self { map: 2, list: 2, item: 2, inline_list: 0, leading_keys: &[] }
     }
 }
 
@@ -106,7 +108,9 @@ pub fn write_collection(value: &Value, column: usize, indent: Indent, out: &mut 
 
 /// Like [`write_collection`], with only `first` spaces before the first entry.
 fn write_entries(value: &Value, first: usize, column: usize, indent: Indent, out: &mut String) {
-    for (at, (name, value)) in value.as_object().into_iter().flat_map(sorted_members).enumerate() {
+    let mut members = Vec::from_iter(value.as_object().into_iter().flat_map(sorted_members));
+    members.sort_by_key(|(name, _)| !indent.leading_keys.contains(&name.as_str()));
+    for (at, (name, value)) in members.into_iter().enumerate() {
         pad(if at == 0 { first } else { column }, out);
         write_block_key(name, column, out);
         write_after_colon(value, column, indent, out);

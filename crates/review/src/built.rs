@@ -293,10 +293,21 @@ pub(super) fn version_steps(effect: &Effect) -> Vec<VersionStep<'_>> {
                 || (source.starts_with("oci://") && !may_hold_manifests(source, change, effect));
             let noun = if is_chart { "chart" } else { "source" };
             let name = source.rsplit(['/', ' ']).next().unwrap_or_default();
+            let [old, new] = tags_beside_digests([old, new], effect).unwrap_or([old, new]);
             steps.push(VersionStep { noun, name, old, new });
         }
     }
     steps
+}
+
+/// The old and the new tag of an OCIRepository that pins both to these digests.
+fn tags_beside_digests<'e>(digests: [&str; 2], effect: &'e Effect) -> Option<[&'e str; 2]> {
+    let mut sources = effect.changes.iter().filter(|change| change.id.kind == "OCIRepository");
+    sources.find_map(|source| {
+        let both = |field| [&source.before, &source.after].map(|side| text(side, field));
+        let [old, new] = both("/spec/ref/tag");
+        (both("/spec/ref/digest") == digests && old != new).then_some([old, new])
+    })
 }
 
 /// Whether a controller pulls an address of a registry itself. Any other is pulled for Helm.

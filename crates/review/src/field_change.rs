@@ -29,6 +29,9 @@ pub(super) const ESSENTIAL_FIELDS: [&str; 12] = [
     "volumes",
 ];
 
+/// People begin an item of a list with the key that names it. A plan does not keep their order.
+const NAMING_KEYS: [&str; 5] = ["alert", "host", "name", "record", "Sid"];
+
 /// Stands for a value that the target decides during the apply.
 const UNKNOWN: &str = "(known after apply)";
 /// A list or map that is longer than this on one line is shown as YAML.
@@ -285,7 +288,11 @@ pub(super) fn to_text(value: &Value) -> String {
     abbreviate_masks(&match value.as_str().filter(|text| text.contains('\n')) {
         Some(text) => text.to_owned(),
         None => {
-            let indent = emit::Indent { inline_list: MAX_INLINE_BYTES, ..Default::default() };
+            let indent = emit::Indent {
+                inline_list: MAX_INLINE_BYTES,
+                leading_keys: &NAMING_KEYS,
+                ..Default::default()
+            };
             emit::document_with_indent(&expand_json(value), indent)
         }
     })

@@ -160,10 +160,6 @@ fn denial(commit: &CommitVerdict) -> &'static str {
     if commit.is_denied { " DENIED" } else { "" }
 }
 
-fn sentence(commit: &CommitVerdict) -> &str {
-    commit.lead.as_ref().map_or("", |lead| &lead.sentence)
-}
-
 fn text(history: &History, masker: &Masker) -> String {
     let clean = |text: &str| sanitize_prose(masker.mask_message(text).as_str());
     let mut text = headline(history) + "\n";
@@ -177,7 +173,7 @@ fn text(history: &History, masker: &Masker) -> String {
     for commit in &riskiest {
         let (id, step) = (commit.short_id(), &commit.step);
         text.push_str(&format!("{id}  {}  {}\n", step.day, clean(&step.subject)));
-        text.push_str(&format!("    {}{}\n", clean(sentence(commit)), denial(commit)));
+        text.push_str(&format!("    {}{}\n", clean(&commit.lead.sentence), denial(commit)));
     }
     let how =
         format!("`countersign diff {}` shows the whole review of a commit.", first.short_id());
@@ -208,7 +204,7 @@ fn markdown(history: &History, masker: &Masker) -> String {
     let riskiest = history.riskiest(RISKIEST);
     for commit in &riskiest {
         let (id, subject) = (commit.short_id(), quote(&commit.step.subject, masker));
-        let sentence = quote(sentence(commit), masker);
+        let sentence = quote(&commit.lead.sentence, masker);
         text.push_str(&format!("1. {id} {subject}  \n   {sentence}{}\n", denial(commit)));
     }
     text + &unlisted_alarms(history, &riskiest)
@@ -227,7 +223,7 @@ fn json(history: &History, masker: &Masker) -> Value {
             ("day".to_owned(), json!(commit.step.day)),
             ("subject".to_owned(), json!(commit.step.subject)),
             ("class".to_owned(), json!(commit.class)),
-            ("summary".to_owned(), json!(masker.mask_message(sentence(commit)).as_str())),
+            ("summary".to_owned(), json!(masker.mask_message(&commit.lead.sentence).as_str())),
             ("error".to_owned(), json!(failure)),
         ]);
         Value::Object(members)

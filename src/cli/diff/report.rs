@@ -143,7 +143,7 @@ impl Report<'_> {
         let sources: Vec<String> = read_paths.map(|(path, _)| path.clone()).collect();
         let subject = masker.mask_message(self.subject);
         let gaps = self.gaps(masker);
-        let gap_summary = self.gap_summary();
+        let gap_summary = self.diff.gap_summary();
         let edits = self.diff.unplanned_edits();
         // In a project, people have said which files are not deployed. Otherwise only their names do.
         let mut undeployed_edits =
@@ -252,26 +252,6 @@ impl Report<'_> {
             }
         }
         [unrendered, of_variables]
-    }
-
-    /// The worst of the gaps that may hide an effect.
-    fn gap_summary(&self) -> Option<String> {
-        if !self.diff.failures.is_empty() {
-            return Some("A part could not be reviewed.".to_owned());
-        }
-        if !self.diff.not_examined.is_empty() {
-            return Some("A part was not examined.".to_owned());
-        }
-        match (self.diff.not_understood().len(), self.diff.modules.len()) {
-            (0, _) if !self.diff.assumptions.is_empty() => {
-                Some("Some inputs are assumed.".to_owned())
-            }
-            (0, 0) => (!self.diff.stacks.is_empty()).then(|| "No change set was made.".to_owned()),
-            (0, 1) => Some("1 root module was not run.".to_owned()),
-            (0, modules) => Some(format!("{modules} root modules were not run.")),
-            (1, _) => Some("1 file was not understood.".to_owned()),
-            (files, _) => Some(format!("{files} files were not understood.")),
-        }
     }
 
     /// What the plans do not show.

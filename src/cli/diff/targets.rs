@@ -16,7 +16,7 @@ use countersign_project::config::{Config, Exclude, Target};
 use countersign_project::environment_names::{environment_in, or_default};
 use countersign_project::git::ObjectId;
 use countersign_project::workflow_error::WorkflowError;
-use countersign_render::discovery::builds::{directories_of_bases, included_overlays, is_sample};
+use countersign_render::discovery::builds::{directories_of_bases, included_overlays};
 use countersign_render::discovery::names::unique_name;
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 use countersign_render::modules::is_documentation;
@@ -26,7 +26,7 @@ use countersign_setup::targets::init::root_modules::is_module_file;
 use serde_json::json;
 
 use super::followed_branches::{self, Edits};
-use super::{installers, moved_targets, removed_targets};
+use super::{installers, moved_targets, removed_targets, unused_targets};
 
 /// The targets of one side of a change.
 pub(super) struct Side {
@@ -185,7 +185,7 @@ fn has_word(kustomization: &str, name: &str) -> bool {
     words.any(|word| word == name)
 }
 
-fn kustomization_in(directory: &str, files: &RepositoryFiles) -> Option<String> {
+pub(super) fn kustomization_in(directory: &str, files: &RepositoryFiles) -> Option<String> {
     files.text(&files.kustomization(directory)?)
 }
 
@@ -271,7 +271,7 @@ fn missing_resource(path: &str, files: &RepositoryFiles) -> Option<String> {
     listed.find(|file| object::is_manifest_name(file) && !files.contains(file))
 }
 
-fn overlay_path(target: &Target) -> Option<&str> {
+pub(super) fn overlay_path(target: &Target) -> Option<&str> {
     let overlay = target.as_directory().filter(|own| own.render == Some(Renderer::Kustomize));
     overlay.map(|overlay| overlay.path.as_str())
 }
@@ -366,11 +366,7 @@ impl Side {
                 target.as_directory().is_none_or(|directory| directory.render.is_some())
             });
         }
-        retain_targets(&mut config, |target| !is_commented_out(target, &files));
-        // Beside real targets, the Applications in `tests/` are the expected output of a chart.
-        if config.all_targets().any(|(.., target)| !is_sample_entry_point(target)) {
-            retain_targets(&mut config, |target| !is_sample_entry_point(target));
-        }
+        unused_targets::drop_from(&mut config, &files);
         Ok(Self { files, discovery, config })
     }
 }
@@ -393,34 +389,6 @@ fn module_tables(discovery: &Discovery, default: &Label) -> String {
         taken.push(name);
     }
     tables
-}
-
-/// Below the top, the name of the root itself does not count: `clusters/docs` may be a cluster.
-fn is_sample_entry_point(target: &Target) -> bool {
-    removed_targets::entry_point(target).is_some_and(|path| match split(path.as_str()) {
-        // Applications that make backups would be deployed by another root.
-        ("", name) => is_sample(name) || name == "backup",
-        (above, _) => is_sample(above),
-    })
-}
-
-/// Whether a kustomization above an overlay or entry point has it only as a comment, which is how people turn one off.
-fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
-    let entry_point = removed_targets::entry_point(target).map(|path| path.as_str());
-    let Some(directory) = overlay_path(target).or(entry_point) else { return false };
-    // An environment is often deployed by itself.
-    if environment_in(split(directory).1).is_some() {
-        return false;
-    }
-    // The kustomization names the directory of an overlay, but a file of an entry point.
-    let is_target = |item: &str| match entry_point {
-        Some(_) => object::is_manifest_name(item) && split(item).0 == directory,
-        None => item == directory,
-    };
-    ancestors_and_root(directory).skip(1).any(|above| {
-        let text = kustomization_in(above, files).unwrap_or_default();
-        commented_items(&text).filter_map(|item| resolve(above, item)).any(|item| is_target(&item))
-    })
 }
 
 /// Says so if a kustomization above a file has its directory, or a manifest in that, only as a comment.

@@ -140,7 +140,7 @@ fn one_edit_with_different_effects_is_one_row() {
     write("1.1");
     let run = shop.run(&["diff"]).exits(0);
     assert_eq!(run.stdout.matches("  ~ ").count(), 1, "{}", run.stdout);
-    assert_prints(&run, &["restarts its pods (3 of them)", "(Deployment shop/idle)"]);
+    assert_prints(&run, &["their pods restart (3 of them)", "(Deployment shop/idle)"]);
 }
 
 #[test]
@@ -180,4 +180,15 @@ fn a_long_alarm_about_a_rename_keeps_the_whole_name() {
     replace(&shop, "k8s/claim.yaml", "pictures-of-all-customers", "photographs");
     let sentence = ": deletes PersistentVolumeClaim shop/pictures-of-all-customers-data";
     shop.run(&["diff"]).exits(0).prints(sentence);
+}
+
+#[test]
+fn an_item_of_a_new_object_begins_with_its_name() {
+    let shop = committed();
+    shop.write(
+        "shop/k8s/rules.yaml",
+        "apiVersion: monitoring.coreos.com/v1\nkind: PrometheusRule\nmetadata: {name: web, namespace: shop}\n\
+         spec: {groups: [{name: web, interval: 1m, rules: [{record: 'web:up', expr: 'sum by (namespace, job) (up)'}]}]}\n",
+    );
+    assert_prints(&shop.run(&["diff"]).exits(0), &["- record: web:up + expr: sum"]);
 }

@@ -29,6 +29,7 @@ fn each_commit_is_judged_and_the_riskiest_comes_first() {
             "1 25 % had an unknown effect",
             "1 25 % would have passed under an auto-approval rule",
             "Tidy up DATA-LOSS: deletes PersistentVolumeClaim shop/uploads (1Gi). DENIED",
+            "Add a module 1 root module was not run.",
         ],
     );
     let places = ["Tidy up", "Release", "Scale"].map(|subject| run.stdout.find(subject).unwrap());
@@ -83,4 +84,20 @@ fn an_interrupted_history_has_the_commits_so_far() {
         shop.run(&["diff", "--history", "4", "-o", "json"]).exits(130).json()["examined"],
         2
     );
+}
+
+#[test]
+fn a_commit_whose_file_the_clone_lacks_does_not_end_the_history() {
+    let shop = committed();
+    for replicas in [0, 3, 4, 5] {
+        shop.write("shop/k8s/web.yaml", web(replicas, "1.0"));
+        commit(&shop, &format!("Scale to {replicas}"));
+    }
+    let blob = run_git(&shop, &["rev-parse", "HEAD~:k8s/web.yaml"]);
+    let (directory, name) = blob.trim().split_at(2);
+    std::fs::remove_file(shop.path(&format!("shop/.git/objects/{directory}/{name}"))).unwrap();
+
+    let run = shop.run(&["diff", "--history", "4"]).exits(0);
+    assert_prints(&run, &["2 50 % had an unknown effect", "Scale to 0 OUTAGE"]);
+    run.says(&["because a part has no review: 2"]);
 }

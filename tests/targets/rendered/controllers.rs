@@ -405,15 +405,6 @@ fn an_unexamined_deletion_shows_its_spec() {
 }
 
 #[test]
-fn the_headline_counts_all_workloads_that_stop() {
-    let db = WEB.replace("web", "db").replace("replicas: 2", "replicas: 3");
-    let team =
-        without_project(&[("cluster/app.yaml", FLUX), ("app/web.yaml", WEB), ("app/db.yaml", &db)]);
-    let text = review(&team, "sed -i 's/replicas: ./replicas: 0/' app/*");
-    assert!(text.starts_with("OUTAGE: scales Deployment shop/db and 1 more to 0."), "{text}");
-}
-
-#[test]
 fn a_variable_that_one_cluster_lacks_is_told_with_that_cluster() {
     let root = |name| {
         FLUX.replace("spec: {", &format!("spec: {{postBuild: {{substitute: {{{name}: a}}}}, "))

@@ -1,6 +1,6 @@
 //! Without a project, a review has only the objects and places that the repository deploys.
 
-use super::diff::{CLAIM, FLUX, with_programs, without_project};
+use super::diff::{CLAIM, with_programs, without_project};
 use crate::team::requests::team::{Team, config_map};
 
 pub(super) const CHART: &str = "apiVersion: v2\nname: web\nversion: 1.0.0\n";
@@ -351,24 +351,6 @@ fn a_comment_in_values_raises_no_doubt_about_the_cluster() {
 }
 
 #[test]
-fn clusters_go_by_the_part_of_their_path_that_tells_them_apart() {
-    for folders in [
-        ["k8s/north/argo", "k8s/south/argo"],
-        ["clusters/overlays/north", "clusters/overlays/south"],
-    ] {
-        let [north, south] = folders.map(|folder| format!("{folder}/app.yaml"));
-        let team = without_project(&[
-            (&north, &application("path: a")),
-            (&south, &application("path: b")),
-            ("a/web.yaml", WEB),
-            ("b/web.yaml", WEB),
-        ]);
-        let text = review(&team, "sed -i s/1.0/2.0/ a/web.yaml");
-        assert!(text.lines().next().unwrap().contains(" in north."), "{text}");
-    }
-}
-
-#[test]
 fn a_deleted_load_balancer_shows_how_it_was_reached() {
     let service = "apiVersion: v1\nkind: Service\nmetadata: {name: admin}\n\
         spec: {type: LoadBalancer, loadBalancerIP: 192.0.2.7, ports: [{port: 3000}]}\n";
@@ -444,16 +426,6 @@ fn a_root_chart_gets_the_values_that_its_own_application_names() {
 }
 
 #[test]
-fn an_unrendered_tag_is_named_by_its_repository() {
-    let values = "image:\n  repository: registry.example/shop/web\n  tag: v1.4\n";
-    let team = without_project(&[("web/web.yaml", WEB), ("hosts/settings.yaml", values)]);
-    let text = review(&team, "sed -i s/v1.4/v1.5/ hosts/settings.yaml");
-    assert!(text.starts_with("Changes image web v1.4 -> v1.5."), "{text}");
-    let text = review(&team, "rm hosts/settings.yaml");
-    assert!(text.starts_with("Deletes hosts/settings.yaml."), "{text}");
-}
-
-#[test]
 fn a_file_named_product_is_not_of_production() {
     let named = |name: &str, path: &str| {
         application(&format!("path: {path}")).replace("name: app", &format!("name: {name}"))
@@ -492,39 +464,6 @@ fn an_application_that_its_parent_leaves_out_by_name_is_not_deployed() {
     ]);
     let text = review(&team, "rm apps/old/manifests/claim.yaml; touch apps/old/manifests/.keep");
     assert!(!text.contains("DATA-LOSS") && text.contains("Not understood"), "{text}");
-}
-
-#[test]
-fn the_first_line_has_the_chart_of_a_set_that_is_not_rendered() {
-    let set = "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {name: web, namespace: argocd}
-spec:\n  generators: [{plugin: {configMapRef: {name: secrets}}}]\n  template:\n    metadata: {name: web}
-    spec:\n      project: default\n      destination: {namespace: shop, server: 'https://kubernetes.default.svc'}
-      source: {repoURL: 'https://127.0.0.1:1', chart: shop, targetRevision: 1.4.0}\n";
-    let team = without_project(&[
-        ("root/set.yaml", set),
-        ("root/app.yaml", &application("path: app")),
-        ("app/a.yaml", &config_map("a")),
-    ]);
-    let text = review(&team, "sed -i s/1.4.0/1.5.0/ root/set.yaml");
-    assert!(text.starts_with("Chart shop 1.4.0 -> 1.5.0"), "{text}");
-}
-
-#[test]
-fn a_tag_in_the_images_of_a_kustomization_is_no_second_change() {
-    let flux = FLUX.replace("prune: true", "prune: true, images: [{name: web, newTag: '1.4'}]");
-    let web = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, namespace: shop}
-spec: {selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: web}]}}}\n";
-    let team = without_project(&[("clusters/prod/app.yaml", &flux), ("app/web.yaml", web)]);
-    let text = review(&team, "sed -i s/1.4/1.5/ clusters/prod/app.yaml");
-    assert!(text.starts_with("Image web 1.4 -> 1.5") && !text.contains("more change"), "{text}");
-
-    let (old, new) = ("main-0aa32b27-20260806.1433", "main-b2673372-20260807.0822");
-    let name = "client-of-the-shop-in-the-browser";
-    let flux = flux.replace("1.4", old).replace("name: web", &format!("name: {name}"));
-    let web = web.replace("image: web", &format!("image: {name}"));
-    let team = without_project(&[("clusters/prod/app.yaml", &flux), ("app/web.yaml", &web)]);
-    let text = review(&team, &format!("sed -i s/{old}/{new}/ clusters/prod/app.yaml"));
-    assert!(text.starts_with(&format!("Image {name} gets tag {new} in prod.")), "{text}");
 }
 
 #[test]

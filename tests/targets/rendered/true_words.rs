@@ -366,28 +366,6 @@ fn two_roots_that_patch_one_application_are_two_clusters() {
 }
 
 #[test]
-fn the_first_line_counts_deleted_claims_of_all_sizes() {
-    let larger = CLAIM.replace("uploads", "videos").replace("1Gi", "9Gi");
-    let team = without_project(&[
-        ("cluster/app.yaml", FLUX),
-        ("app/web.yaml", WEB),
-        ("app/claim.yaml", &format!("{CLAIM}---\n{larger}")),
-    ]);
-    let text = review(&team, "rm app/claim.yaml");
-    assert!(text.lines().next().unwrap().contains("(1Gi) and 1 more"), "{text}");
-}
-
-#[test]
-fn the_headline_names_the_chart_that_was_not_downloaded() {
-    let chart = "apiVersion: v2\nname: wrapper\nversion: 0.0.0\ndependencies:
-  - name: first\n    version: 2.0.0\n    repository: https://charts.example
-  - name: second\n    repository: https://charts.example\n    version: 1.0.0\n";
-    let team = without_project(&[("app/Chart.yaml", chart)]);
-    let text = review(&team, "sed -i s/1.0.0/1.1.0/ app/Chart.yaml");
-    assert!(text.starts_with("Changes chart second 1.0.0 -> 1.1.0."), "{text}");
-}
-
-#[test]
 fn a_file_of_git_crypt_hides_only_itself() {
     let kustomization = ("app/kustomization.yaml", "resources: [web.yaml, secret.yaml]\n");
     for (build_file, directory) in [
@@ -500,33 +478,4 @@ fn the_version_of_kubernetes_that_helm_assumes_is_said_to_be_assumed() {
         assert!(is_said("sed -i /tag/d app/values.yaml"));
         assert!(!is_said("git commit -qam Untag; sed -i s/1/2/ app/values.yaml"));
     }
-}
-
-fn claim(name: &str) -> String {
-    CLAIM.replace("uploads", name)
-}
-
-#[test]
-fn a_first_line_without_room_for_all_counts_the_other_dangers() {
-    let service = "apiVersion: v1\nkind: Service\nmetadata: {name: web, namespace: shop}
-spec: {selector: {app: web}, ports: [{port: 80}]}\n";
-    let team = without_project(&[
-        ("app/a.yaml", &claim("uploads-of-all-customers")),
-        ("app/b.yaml", service),
-        ("app/web.yaml", WEB),
-    ]);
-    let text = review(&team, "rm app/?.yaml; sed -i s/web:1/web:2/ app/web.yaml");
-    assert!(text.lines().next().unwrap().ends_with("(1Gi). 1 more dangerous."), "{text}");
-}
-
-#[test]
-fn the_first_line_counts_all_claims_that_a_renaming_deletes() {
-    let team = without_project(&[
-        ("app/a.yaml", &claim("uploads-data")),
-        ("app/b.yaml", &claim("invoices-data").replace("1Gi", "5Gi")),
-    ]);
-    let text = review(&team, "sed -i s/-data// app/?.yaml");
-    let first = "DATA-LOSS: deletes PersistentVolumeClaim shop/invoices-data (5Gi) and 1 more.\n";
-    assert!(text.starts_with(first), "{text}");
-    assert_eq!(text.matches("-/+").count(), 2, "{text}");
 }

@@ -138,3 +138,19 @@ fn the_files_of_a_test_suite_are_text_but_an_environment_called_test_is_built() 
     let text = review(&team, "sed -i s/uploads/pictures/ envs/test/claim.yaml");
     assert!(text.contains("DATA-LOSS") && text.contains("test-uploads"), "{text}");
 }
+
+#[test]
+fn the_values_of_another_chart_are_only_text() {
+    let team = without_project(&[
+        ("chart/Chart.yaml", CHART),
+        ("chart/templates/web.yaml", SIZE),
+        ("chart/values.yaml", "size: small\n"),
+        ("chart/values-redis.yaml", "auth: {enabled: true}\nmaster: {count: 1}\n"),
+        ("chart/values-kafka.yaml", "broker: {count: 1}\n"),
+    ]);
+    let text = review(&team, "sed -i s/1/2/ chart/values-redis.yaml");
+    assert!(text.contains("Not understood: chart/values-redis.yaml"), "{text}");
+    assert!(!text.contains("unused_value"), "{text}");
+    let text = review(&team, "git checkout -q .; sed -i s/small/large/ chart/values.yaml");
+    assert!(text.contains("small -> large") && text.contains("Plan: 1 to change"), "{text}");
+}

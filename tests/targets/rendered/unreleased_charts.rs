@@ -77,5 +77,8 @@ fn a_value_that_is_renamed_on_both_sides_is_missed_by_the_old_chart() {
         let text = review(&team, &format!("git commit --allow-empty -qam Template; {rename}"));
         let words = Vec::from_iter(text.split_whitespace().filter(|word| *word != ">")).join(" ");
         assert!(words.contains(effect), "{text}");
+        if !effect.ends_with("fails") {
+            assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
+        }
     }
 }

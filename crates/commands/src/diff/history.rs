@@ -48,8 +48,8 @@ pub struct History {
 pub struct CommitVerdict {
     /// The commit.
     pub step: BranchStep,
-    /// The worst that it does; `None` if nothing of it could be reviewed.
-    pub lead: Option<Lead>,
+    /// The worst that it does, or why it has no review.
+    pub lead: Lead,
     /// The worst class of its changes.
     pub class: Class,
     /// How many objects it changes.
@@ -71,7 +71,9 @@ pub struct CommitVerdict {
 impl CommitVerdict {
     fn new(step: BranchStep, diff: &Diff, terms: &Terms, rules: &Rules, masker: &Masker) -> Self {
         let pages: Vec<_> = diff.drafts.iter().map(Draft::page).collect();
+        let gap_summary = diff.gap_summary();
         let context = ChangeContext {
+            gap_summary: gap_summary.as_deref(),
             environments_are_guessed: !rules.is_project(),
             masker: Some(masker),
             ..ChangeContext::default()
@@ -90,9 +92,14 @@ impl CommitVerdict {
                 && terms.cover(&draft.plan, rules.config()).is_ok()
         };
         let class = diff.class().unwrap_or(Class::None);
+        let lead = if pages.is_empty() {
+            Lead { is_dangerous: false, sentence: gap_summary.unwrap_or_default() }
+        } else {
+            ChangeReview::new(&pages, context).lead()
+        };
         Self {
             step,
-            lead: (!pages.is_empty()).then(|| ChangeReview::new(&pages, context).lead()),
+            lead,
             class,
             changes: diff
                 .drafts
@@ -114,7 +121,7 @@ impl CommitVerdict {
 
     /// Whether its first line begins with an alarm, such as `OUTAGE`.
     pub fn is_dangerous(&self) -> bool {
-        self.lead.as_ref().is_some_and(|lead| lead.is_dangerous)
+        self.lead.is_dangerous
     }
 
     /// Whether it is dangerous or denied.
@@ -134,10 +141,9 @@ impl History {
         self.not_understood.first().map(short_id)
     }
 
-    /// The commits that have a review, the riskiest first, and of equals the newest.
+    /// The commits, the riskiest first, and of equals the newest.
     pub fn riskiest(&self, count: usize) -> Vec<&CommitVerdict> {
-        let mut commits: Vec<_> =
-            self.commits.iter().filter(|commit| commit.lead.is_some()).collect();
+        let mut commits = Vec::from_iter(&self.commits);
         commits.sort_by_key(|commit| {
             let loses_data = commit.class == Class::DataLoss;
             std::cmp::Reverse((
@@ -156,7 +162,7 @@ impl History {
 /// Judges `tip` and its first parents, `count` commits in all, each against its first parent.
 ///
 /// # Errors
-/// Git or the policies fail.
+/// Git cannot list the commits. One that cannot be judged has a failure in its verdict.
 pub fn judge_history(
     checkout: &Checkout,
     tip: &ObjectId,
@@ -173,7 +179,7 @@ pub fn judge_history(
     let mut silent = Session::silent(&session.shared_context());
     let mut comparer = TreeComparer::new(checkout.tree(), rules, &silent)?;
     let judge = |step, range: &Range, comparer: &mut TreeComparer<'_>, silent: &mut Session<'_>| {
-        let diff = compare(comparer, range, not_deployed, silent)?;
+        let diff = compare(comparer, range, not_deployed, silent);
         let verdict = CommitVerdict::new(step, &diff, &terms, rules, &masker);
         // The targets of the tip may not fit an old commit. A search for each would be too slow.
         let is_doubtful = verdict.is_alarm() || (diff.is_empty() && diff.has_unknown_effect());
@@ -183,7 +189,7 @@ pub fn judge_history(
             && own.config().environments != rules.config().environments
         {
             let mut comparer = TreeComparer::new(checkout.tree(), &own, silent)?;
-            let diff = compare(&mut comparer, range, not_deployed, silent)?;
+            let diff = compare(&mut comparer, range, not_deployed, silent);
             return Ok((CommitVerdict::new(verdict.step, &diff, &terms, &own, &masker), diff));
         }
         Ok::<_, WorkflowError>((verdict, diff))
@@ -220,17 +226,19 @@ pub fn judge_history(
     Ok(history)
 }
 
+/// A partial clone may lack a file of one commit, which is no reason to skip the earlier ones.
 fn compare(
     comparer: &mut TreeComparer<'_>,
     range: &Range,
     not_deployed: &Exclude,
     session: &mut Session<'_>,
-) -> Result<Diff, WorkflowError> {
-    let mut diff = comparer
-        .compare(range, session)
-        .map_err(|error| error.because(format!("in {}", range.description)))?;
+) -> Diff {
+    let mut diff = comparer.compare(range, session).unwrap_or_else(|error| {
+        comparer.forget_untouched();
+        Diff { failures: vec![error], ..Diff::default() }
+    });
     diff.paths.retain(|path, state| {
         *state != ReadState::NotUnderstood || !not_deployed.matches(path, false)
     });
-    Ok(diff)
+    diff
 }

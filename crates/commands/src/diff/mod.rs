@@ -19,7 +19,7 @@ use countersign_change::request::{ReadState, SourceChange};
 use countersign_core::document::source_edit::SourceEdit;
 use countersign_gate::policy::evaluate::{WorkerLimits, evaluate_plan};
 use countersign_manifest::document::edited_file::is_unknown_effect;
-use countersign_manifest::document::effect::Class;
+use countersign_manifest::document::effect::{Class, PlanWarning, PlanWarningCause};
 use countersign_manifest::object::is_manifest_name;
 use countersign_manifest::parallel;
 use countersign_plan::Plan;
@@ -173,6 +173,11 @@ impl Draft {
     }
 }
 
+/// Whether a warning names what the old chart of a release does with the new values. That has no class.
+fn tells_of_objects_without_rows(warning: &PlanWarning) -> bool {
+    warning.cause == PlanWarningCause::UnreleasedChart && !warning.subject.is_empty()
+}
+
 fn shown_edit(change: &SourceChange) -> SourceEdit {
     if is_named_like_a_secret(&change.path) {
         change.edit_by_digests()
@@ -239,7 +244,26 @@ impl Diff {
                 let effect = &draft.plan.document().effect;
                 !effect.target.unbuilt_reason().is_empty()
                     || effect.changes.iter().any(|change| is_unknown_effect(&change.id))
+                    || effect.warnings.iter().any(tells_of_objects_without_rows)
             })
+    }
+
+    /// The worst of the gaps that may hide an effect.
+    pub fn gap_summary(&self) -> Option<String> {
+        if !self.failures.is_empty() {
+            return Some("A part could not be reviewed.".to_owned());
+        }
+        if !self.not_examined.is_empty() {
+            return Some("A part was not examined.".to_owned());
+        }
+        match (self.not_understood().len(), self.modules.len()) {
+            (0, _) if !self.assumptions.is_empty() => Some("Some inputs are assumed.".to_owned()),
+            (0, 0) => (!self.stacks.is_empty()).then(|| "No change set was made.".to_owned()),
+            (0, 1) => Some("1 root module was not run.".to_owned()),
+            (0, modules) => Some(format!("{modules} root modules were not run.")),
+            (1, _) => Some("1 file was not understood.".to_owned()),
+            (files, _) => Some(format!("{files} files were not understood.")),
+        }
     }
 
     /// Whether the change makes a build fail.

@@ -58,6 +58,11 @@ impl<'c> TreeComparer<'c> {
         Ok(())
     }
 
+    /// After a change that could not be reviewed, nothing tells which overlays and charts it has touched.
+    pub(super) fn forget_untouched(&mut self) {
+        self.untouched.clear();
+    }
+
     /// Reviews a change. A further call must be about the change that leads to `range.before`.
     ///
     /// # Errors

@@ -82,11 +82,16 @@ pub(super) fn beside_alarm(upgrade: Line, room: usize) -> Line {
     line
 }
 
-/// Whether an object changes in nothing but this version.
+/// Whether an object changes in nothing but this version, and the digest that pins it.
 fn only_sets(object: &ObjectChange, version: &str) -> bool {
-    let mut values =
-        object.description.fields().map(|field| field.after.as_deref().unwrap_or_default());
-    object.description.verb == Verb::Update && values.all(|value| value.contains(version))
+    let fields = object.description.fields();
+    let (digests, others): (Vec<_>, Vec<_>) =
+        fields.partition(|field| field.path.as_str() == "/spec/ref/digest");
+    let has_version =
+        |field: &&FieldView| field.after.as_ref().is_some_and(|new| new.contains(version));
+    object.description.verb == Verb::Update
+        && others.iter().all(has_version)
+        && (digests.is_empty() || !others.is_empty())
 }
 
 /// `tag 1.4 -> 1.5`, if that is all that the edits change.

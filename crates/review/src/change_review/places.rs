@@ -7,7 +7,7 @@ use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::object::is_manifest_name;
 use countersign_project::config::is_production;
-use countersign_project::environment_names::is_variant_folder;
+use countersign_project::environment_names::{environment_in, is_variant_folder};
 
 use super::object::Part;
 use super::{ChangeContext, group_by};
@@ -229,7 +229,9 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
     }
     let is_ambiguous = proposals().filter(|other| other.target == proposal.target).count() > 1;
     let is_plain = page.plan.effect.target.unrendered_folder().is_some();
-    let name = if environments_are_guessed && is_deployed && is_plain && folder != "." {
+    let is_named_by_path = (is_plain && folder != ".")
+        || (!page.plan.effect.target.is_entry_point() && is_inside_application(folder, target));
+    let name = if environments_are_guessed && is_deployed && is_named_by_path {
         // Nobody has chosen the name of such a target, and it would read as that of an environment.
         format!("{folder}/")
     } else if is_ambiguous {
@@ -238,6 +240,17 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
         target.to_owned()
     };
     Some(Place { name, environment: known, is_environment: false })
+}
+
+/// Whether a target has only the last name of a path such as `apps/web/config`, which does not tell whose it is.
+/// The names in `apps/` or `overlays/` do.
+fn is_inside_application(folder: &str, target: &str) -> bool {
+    match *Vec::from_iter(folder.split('/')).as_slice() {
+        [_, .., parent, name] => {
+            name == target && !is_variant_folder(parent) && environment_in(name).is_none()
+        }
+        _ => false,
+    }
 }
 
 impl<T> Placed<T> {

@@ -7,6 +7,7 @@ use countersign_core::document::ids::{IdParts, ResourceId};
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
 use countersign_manifest::document::root_module::MODULE_GROUP;
 use countersign_manifest::document::stack::STACK_GROUP;
+use countersign_risk::objects::assessment::{ONLY_POD_DOWN, RESTARTS_PODS};
 
 use super::group_by;
 use super::noise::Omitted;
@@ -23,6 +24,12 @@ use crate::verb::Verb;
 const MIN_SHARING: usize = 3;
 /// The first line of a row names up to this many objects.
 const MAX_IN_SUBJECT: usize = 2;
+
+/// The effects that workloads often share, each with its wording for several.
+const PLURAL_EFFECTS: [(&str, &str); 2] = [
+    (RESTARTS_PODS, "their pods restart"),
+    (ONLY_POD_DOWN, "each is down while its only pod restarts"),
+];
 
 /// The change of one object, in all the plans that have it.
 #[derive(Debug)]
@@ -291,6 +298,9 @@ fn row(members: &[&Entry<'_>], description: Description, places: &Places) -> Row
         let lead = if is_of_stacks { "In stacks " } else { "In namespaces " };
         row.description.parts.insert(0, Part::Note([vec![Span::text(lead)], names].concat()));
     }
+    if members.len() > 1 {
+        row.description.effects.iter_mut().flatten().for_each(put_in_plural);
+    }
     if members.len() <= MAX_IN_SUBJECT {
         let names: Vec<Line> = members.iter().map(|entry| name(entry)).collect();
         row.subject = names.join(&Span::text(", "));
@@ -300,6 +310,13 @@ fn row(members: &[&Entry<'_>], description: Description, places: &Places) -> Row
     row.subject = vec![Span::text(format!("{} ", members.len())), plural_of(ids())];
     row.members = list_by_kind(ids());
     row
+}
+
+fn put_in_plural(effect: &mut Span) {
+    let known = PLURAL_EFFECTS.iter().find(|(singular, _)| *effect == Span::explanation(singular));
+    if let Some((_, plural)) = known {
+        *effect = Span::text(*plural);
+    }
 }
 
 /// `Service shop/web`, or `Service shop/web -> store`

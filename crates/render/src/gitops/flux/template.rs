@@ -12,7 +12,7 @@ use crate::gitops::output::parse_documents;
 use crate::gitops::value::digest;
 
 /// The layout of Go's YAML library, which `nindent` in a template counts on.
-const GO_INDENT: Indent = Indent { map: 2, list: 0, item: 2, inline_list: 0 };
+const GO_INDENT: Indent = Indent { map: 2, list: 0, item: 2, inline_list: 0, leading_keys: &[] };
 const MAX_SLUG_BYTES: usize = 63;
 
 /// The objects that a template gives for one set of inputs.

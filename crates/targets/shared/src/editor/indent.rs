@@ -32,10 +32,10 @@ pub(super) fn detect(text: &str, document: Option<&Node>, all: &[Document]) -> I
         most.map_or(usual, |(columns, _)| *columns)
     };
     Indent {
-        inline_list: 0,
         map: most(&own.map, &others.map, usual.map),
         list: most(&own.list, &others.list, usual.list),
         item: most(&own.item, &others.item, usual.item),
+        ..usual
     }
 }
 

@@ -140,7 +140,7 @@ proptest! {
                 wanted.insert(name.clone(), value.clone());
             }
         }
-        let indent = emit::Indent { map: indent.0, list: indent.1, item: indent.2, inline_list: 0 };
+        let indent = emit::Indent { map: indent.0, list: indent.1, item: indent.2, ..Default::default() };
         let member = |name: &str, value: &Value| {
             let text = match value {
                 Value::Array(_) | Value::Object(_) if brackets => format!("{name}: {}\n", emit::flow(value)),
