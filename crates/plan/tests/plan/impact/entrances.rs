@@ -292,3 +292,15 @@ fn a_listener_that_admits_fewer_routes_exposes_nothing_and_one_that_admits_more_
     }
     assert_eq!(edit(&teams(&["shop"]), &teams(&["wiki"])), (true, true));
 }
+
+#[test]
+fn a_service_loses_its_node_ports_unless_it_becomes_a_load_balancer() {
+    const SERVICE: &str = "/Service/shop/x";
+    for (kind, is_outage) in
+        [(json!("ClusterIP"), true), (Value::Null, true), (json!("LoadBalancer"), false)]
+    {
+        let service = custom("v1", "Service", json!({"type": "NodePort"}));
+        let outcome = folder([service]).update(SERVICE, "/spec/type", kind.clone()).run();
+        assert_eq!(outcome.of(SERVICE).class == Class::Outage, is_outage, "{kind}");
+    }
+}

@@ -142,7 +142,10 @@ fn a_new_policy_cuts_nothing_off_from_new_or_restricted_pods() {
     let mut blog = named(of_shop(WEB), "blog");
     set(&mut blog, "/spec/template/metadata/labels", json!({"app": "blog"}));
     let operated = folder([custom("acme.example/v1", "Database", json!({}))]);
-    table.row("unseen pods", &operated.create(policy("blog")).create(blog.clone()), "O~", ".");
+    let beside_operator = operated.create(policy("blog"));
+    let says = "other charts and operators were not examined";
+    table.says(&beside_operator.clone().create(blog.clone()), "R~", says);
+    table.row("unseen pods", &beside_operator.create(named(blog.clone(), "news")), "O~", ".");
     table.says(&folder([]).create(policy("blog")).create(blog), "A~", "only to new workloads");
     let deny = |direction: &str| {
         let spec = json!({"endpointSelector": {}, direction: [{}]});

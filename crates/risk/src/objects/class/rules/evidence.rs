@@ -34,6 +34,7 @@ fn lower(context: &RuleContext<'_>, evidence: Evidence, witness: &str, out: &mut
     let is_only_a_sign = matches!(
         evidence,
         Evidence::Unread
+            | Evidence::OnlyNewKnownPods
             | Evidence::NewInstallation
             | Evidence::TargetGone
             | Evidence::KeysUnread
@@ -99,7 +100,7 @@ fn witness(context: &RuleContext<'_>, evidence: Evidence) -> Option<ResourceId> 
 /// The rules whose doubt the evidence settles. All other findings stand.
 fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
     match evidence {
-        Evidence::OnlyNewPods => &[
+        Evidence::OnlyNewPods | Evidence::OnlyNewKnownPods => &[
             "cilium.default-deny-egress",
             "cilium.default-deny-ingress",
             "cilium.denies",
@@ -224,6 +225,7 @@ fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
         || matches!(
             evidence,
             Evidence::AbsentAccounts
+                | Evidence::OnlyNewKnownPods
                 | Evidence::OtherWriter
                 | Evidence::Unread
                 | Evidence::KeysUnread
@@ -246,6 +248,9 @@ fn remaining_class(context: &RuleContext<'_>, evidence: Evidence) -> Class {
 pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
     match evidence {
         Evidence::OnlyNewPods => format!("applies only to new workloads, such as {witness}"),
+        Evidence::OnlyNewKnownPods => {
+            format!("applies to the new {witness}; the pods of other charts and operators were not examined")
+        }
         Evidence::AlreadyRestricted => {
             format!("only allows more, since {witness} already denies the rest")
         }

@@ -160,7 +160,7 @@ pub(in crate::objects::class) fn added_permissions(
                         if is_takeover && is_one_secret {
                             found.named_secret.get_or_insert_with(says);
                         }
-                        let is_unknown = depends_on_cluster(group, resource, verb);
+                        let is_unknown = depends_on_cluster(group, resource, verb, *name);
                         if is_takeover && is_unknown {
                             found.uncertain.get_or_insert_with(says);
                         }
@@ -200,8 +200,10 @@ pub(super) fn moves_to_newer_apis(before: &[Value], after: &[Value]) -> bool {
 
 /// Nobody knows what all resources of an operator allow. The labels of a namespace only lift protections. And
 /// whoever writes roles or bindings can give only their own permissions, unless they may `escalate` or `bind`.
-fn depends_on_cluster(group: &str, resource: &str, verb: &str) -> bool {
+fn depends_on_cluster(group: &str, resource: &str, verb: &str, name: Option<&str>) -> bool {
     match (group, resource) {
+        // One account may be allowed anything, or nothing.
+        ("", "serviceaccounts" | "serviceaccounts/token") => name.is_some(),
         ("", "namespaces") => true,
         (RBAC, _) => !matches!(verb, "*" | "bind" | "escalate"),
         _ => resource == "*" && is_of_operator(group),
@@ -404,6 +406,16 @@ mod tests {
             assert!(added.takeover(Reach::Wide).is_some());
             assert_eq!(added.is_known_takeover(), is_known, "{verb}");
         }
+    }
+
+    #[test]
+    fn the_token_of_one_account_is_a_takeover_that_is_not_known() {
+        let mut rule =
+            json!({"apiGroups": [""], "resources": ["serviceaccounts/token"], "verbs": ["create"]});
+        assert!(added_permissions(&[], std::slice::from_ref(&rule)).is_known_takeover());
+        rule["resourceNames"] = json!(["web"]);
+        let added = added_permissions(&[], &[rule]);
+        assert!(added.takeover(Reach::Namespace).is_some() && !added.is_known_takeover());
     }
 
     #[test]

@@ -42,6 +42,8 @@ use crate::rules::references::type_name;
 pub(crate) enum Evidence {
     /// A new policy, quota or autoscaler applies only to workloads that are new as well.
     OnlyNewPods,
+    /// The same for the workloads that are known, in a namespace where charts or operators may run others.
+    OnlyNewKnownPods,
     /// An unchanged policy denies by default what this one would.
     AlreadyRestricted,
     /// A deleted NetworkPolicy selected none of the workloads of its namespace.
@@ -109,8 +111,9 @@ pub(crate) enum Evidence {
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 33] = [
+    const NAMES: [(Self, &'static str); 34] = [
         (Self::OnlyNewPods, "only-new-pods"),
+        (Self::OnlyNewKnownPods, "only-new-known-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
         (Self::SelectsNothing, "selects-nothing"),
         (Self::WithinQuota, "within-quota"),

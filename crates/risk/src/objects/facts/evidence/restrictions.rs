@@ -69,6 +69,9 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
         let is_new = database.before.is_none();
         return is_new.then(|| Evidence::OnlyNewPods.edge(&change.id, database.id));
     }
+    if change.id.kind == CILIUM_POLICY.1 && has_unseen_pods(graph, namespace) {
+        return only_new_known_pods(graph, change);
+    }
     let affected: Vec<&Node<'_>> = match text(change.after, "/spec/scaleTargetRef/name") {
         "" => selected_workloads(graph, namespace, &selection(&change.id, change.after)?),
         target => {
@@ -82,7 +85,20 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
     are_new.then(|| Evidence::OnlyNewPods.edge(&change.id, witness.id))
 }
 
-/// The same for a policy of Cilium that keeps its rules and its pods, and selects further ones.
+/// A policy that asks for the name of a new workload hardly means the pods of a chart that was not rendered.
+fn only_new_known_pods(graph: &Graph<'_>, policy: &ChangeView<'_>) -> Option<Edge> {
+    let known =
+        visible_workloads(graph, &policy.id.namespace, &selection(&policy.id, policy.after)?);
+    let is_named = |workload: &&&Node<'_>| {
+        let mut labels = members(policy.after, "/spec/endpointSelector/matchLabels");
+        labels.any(|(_, value)| *value == workload.id.name)
+    };
+    let witness = known.iter().find(is_named)?;
+    let are_new = known.iter().all(|workload| workload.before.is_none());
+    are_new.then(|| Evidence::OnlyNewKnownPods.edge(&policy.id, witness.id))
+}
+
+/// The same as [`only_new_pods`], for a policy of Cilium that keeps its rules and its pods, and selects further ones.
 fn only_new_further_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Option<Edge> {
     let (old, new) = (selection(&change.id, change.before)?, selection(&change.id, change.after)?);
     let [old_rules, new_rules] = [change.before, change.after].map(|policy| {
