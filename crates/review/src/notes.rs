@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Effect, Flag, UnreadFile};
 use countersign_manifest::document::stack::Stack;
+use countersign_plan::check;
 
 use super::change::ChangeItem;
 use super::source_diffs::name_of_built_file;
@@ -29,8 +30,7 @@ pub(super) fn plan_notes(
     detail: Detail,
 ) -> Vec<Line> {
     let mut remarks = Vec::new();
-    let Effect { impact, unread, .. } = effect;
-    let most = detail.limit(MAX_NAMES);
+    let impact = &effect.impact;
     remarks.extend(built::notes(effect, detail));
     if effect.has_flag(Flag::PartialPlan) {
         remarks.push(vec![Span::text(format!("Flag {}.", labels::flag(Flag::PartialPlan)))]);
@@ -43,6 +43,31 @@ pub(super) fn plan_notes(
         line.extend(comma_list(&impact.unresolved, detail, |what| Span::prose(what)));
         remarks.push(line);
     }
+    remarks.extend(unread_notes(effect, detail));
+    if impact.truncated {
+        remarks.push(vec![Span::text(
+            "Too many objects depend on these changes to list them all: more may be affected.",
+        )]);
+    }
+    remarks.extend(lost_comment_notes(losses, detail));
+    if !effect.complete && !changes.iter().any(ChangeItem::is_blocked) {
+        remarks
+            .push(vec![Span::text("This plan is not complete: it can be reviewed, not applied.")]);
+    }
+    remarks
+}
+
+/// The files that could not be searched for references to the changed objects.
+fn unread_notes(effect: &Effect, detail: Detail) -> Vec<Line> {
+    let unread = &effect.unread;
+    // The files of a build are not in the repository, so their names help nobody at first.
+    if detail != Detail::Full && check::of(&effect.target).has_built_files(&effect.target) {
+        let objects = labels::count(unread.len() as u64, "rendered object");
+        let says =
+            format!("Not searched for references to the changes: {objects} (--full says why).");
+        return Vec::from_iter((!unread.is_empty()).then(|| vec![Span::text(says)]));
+    }
+    let (mut remarks, most) = (Vec::new(), detail.limit(MAX_NAMES));
     for UnreadFile { path, cause } in unread.iter().take(most) {
         let told = [
             Span::text("Not read, and may refer to a changed object: "),
@@ -55,16 +80,6 @@ pub(super) fn plan_notes(
     if let more @ 1.. = unread.len().saturating_sub(most) {
         let more = labels::count(more as u64, "more file");
         remarks.push(vec![Span::text(format!("and {more} that could not be read."))]);
-    }
-    if impact.truncated {
-        remarks.push(vec![Span::text(
-            "Too many objects depend on these changes to list them all: more may be affected.",
-        )]);
-    }
-    remarks.extend(lost_comment_notes(losses, detail));
-    if !effect.complete && !changes.iter().any(ChangeItem::is_blocked) {
-        remarks
-            .push(vec![Span::text("This plan is not complete: it can be reviewed, not applied.")]);
     }
     remarks
 }

@@ -278,3 +278,19 @@ fn an_overlay_that_only_holds_the_settings_of_a_set_is_no_cluster() {
     let text = review(&team, edit);
     assert!(text.contains("in bootstrap and main"), "{text}");
 }
+
+#[test]
+fn an_overlay_and_its_committed_build_are_one_cluster() {
+    let root = application("path: apps, directory: {include: prod.generated.yaml}")
+        .replace("name: app,", "name: root,");
+    let web = application("path: web");
+    let team = without_project(&[
+        ("install/root.yaml", &root),
+        ("apps/prod.generated.yaml", &web),
+        ("apps/prod/kustomization.yaml", "namespace: argocd\nresources: [web.yaml]\n"),
+        ("apps/prod/web.yaml", &web),
+        ("web/a.yaml", &config_map("a")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ web/a.yaml");
+    assert!(text.contains("Plan: 1 to change"), "{text}");
+}

@@ -484,3 +484,28 @@ fn the_roots_of_several_environments_in_one_directory_do_not_conflict() {
     let text = review(&team, "sed -i s/one/two/ two/apps/b.yaml");
     assert!(text.starts_with("Changes data.value of ConfigMap shop/b in prod."), "{text}");
 }
+
+#[test]
+fn a_script_that_jsonnet_reads_as_text_imports_nothing() {
+    let team = without_project(&[
+        ("root/web.yaml", &application("path: web")),
+        ("root/jobs.yaml", &application("path: jobs").replace("name: app,", "name: jobs,")),
+        ("jobs/main.jsonnet", "{data: {script: importstr 'run.js'}}\n"),
+        ("jobs/run.js", "await import(process.env.MODULE)\n"),
+        ("web/a.yaml", &config_map("a")),
+    ]);
+    let text = review(&team, "sed -i s/one/two/ web/a.yaml");
+    assert!(text.contains("Plan: 1 to change") && !text.contains("Jsonnet"), "{text}");
+    assert!(review(&team, "echo >> jobs/run.js").contains("Jsonnet"));
+}
+
+#[test]
+fn an_unchanged_object_with_a_variable_in_its_name_is_only_counted() {
+    let team = without_project(&[
+        ("root/web.yaml", &application("path: web")),
+        ("web/web.yaml", WEB),
+        ("web/a.yaml", &config_map("'a-${cluster}'").replace("one", "web")),
+    ]);
+    let text = review(&team, "sed -i s/web:1.0/web:2.0/ web/web.yaml");
+    assert!(text.contains("1 rendered object (--full") && !text.contains("rendered:"), "{text}");
+}

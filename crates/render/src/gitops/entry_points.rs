@@ -182,6 +182,23 @@ impl Deployment {
             && built.all(|node| node.inputs.paths.iter().all(|path| read.contains(path)))
     }
 
+    /// Whether it is an overlay such as `apps/prod`, whose build is committed as `apps/prod.generated.yaml`,
+    /// and `other` deploys its applications from that file.
+    fn is_committed_for(&self, other: &Self, project: &str) -> bool {
+        let overlay = format!("{project}{}", self.entry.path);
+        let is_build = |path: &String| {
+            let ending = path.strip_prefix(&overlay);
+            object::is_manifest_name(path)
+                && ending.is_some_and(|ending| ending.starts_with('.') && !ending.contains('/'))
+        };
+        let [own, others] = [self, other].map(|deployment| {
+            BTreeSet::from_iter(deployment.nodes.iter().skip(1).map(|node| node.application.id()))
+        });
+        self.entry.path != other.entry.path
+            && other.nodes.iter().any(|node| node.inputs.paths.iter().any(is_build))
+            && own.is_subset(&others)
+    }
+
     fn deploys_own_files(&self) -> bool {
         let mut applications =
             self.nodes.iter().filter(|node| node.application.kind != Kind::EntryPoint);
@@ -349,6 +366,7 @@ impl Engine {
                     || deployment.is_part_of(other, project)
                     || deployment.lists_parts_of(other)
                     || deployment.is_stray_definition(other)
+                    || (self.setup.reads_more && deployment.is_committed_for(other, project))
             })
         });
         for (entry, deployment, _) in chosen {
