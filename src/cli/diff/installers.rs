@@ -9,7 +9,7 @@ use countersign_manifest::kustomization::{resolve, resources, split};
 use countersign_manifest::object::is_manifest_name;
 use countersign_manifest::{Limits, read};
 use countersign_project::config::DirectoryTarget;
-use countersign_project::environment_names::environment_of_folder;
+use countersign_project::environment_names::{environment_in, environment_of_folder};
 use countersign_render::discovery::repository::{RepositoryFiles, ancestors_and_root};
 use serde_json::Value;
 
@@ -21,6 +21,7 @@ pub(super) fn assumptions(
 ) -> Vec<String> {
     [
         about_installer(target, files).or_else(|| about_refused_defaults(target, effect)),
+        about_values(target, files),
         about_release(target, files),
         about_namespace(target, effect, files),
         about_tag(target, files),
@@ -59,6 +60,30 @@ fn about_similar_roots(target: &DirectoryTarget, files: &RepositoryFiles) -> Opt
         }
     }
     None
+}
+
+pub(super) fn about_values(target: &DirectoryTarget, files: &RepositoryFiles) -> Option<String> {
+    let path = doubtful_values(target, files)?;
+    Some(format!("{}/ is installed with {path}, which may be for another chart", target.path))
+}
+
+/// The values of a chart, if they are in a file such as `values-redis.yaml` and most of their keys have no default.
+pub(super) fn doubtful_values<'t>(
+    target: &'t DirectoryTarget,
+    files: &RepositoryFiles,
+) -> Option<&'t String> {
+    let [path] = target.helm.values.as_slice() else { return None };
+    let [metadata, defaults] = ["Chart.yaml", "values.yaml"]
+        .map(|name| files.document(&format!("{}{name}", target.path.prefix())));
+    let is_known = |key: &&str| {
+        let mut dependencies = list(&metadata, "/dependencies").iter();
+        defaults.get(key).is_some()
+            || dependencies.any(|one| [text(one, "/name"), text(one, "/alias")].contains(key))
+    };
+    let values = files.document(path);
+    let keys = values.as_object()?.keys().map(String::as_str);
+    let (known, unknown): (Vec<_>, Vec<_>) = keys.partition(is_known);
+    (unknown.len() > known.len() && environment_in(split(path).1).is_none()).then_some(path)
 }
 
 /// Whoever installs a chart may set the values that make its objects valid.

@@ -131,6 +131,19 @@ impl Discovered {
                 Vec::from_iter(lone_charts).join(", ")
             ));
         }
+        for chart in self.config.all_targets().filter_map(|(.., target)| target.as_directory()) {
+            // The build does not show what they do to that other chart.
+            if chart
+                .helm
+                .values
+                .iter()
+                .any(|path| diff.paths.get(path) == Some(&ReadState::Rendered))
+                && let Some(path) = installers::doubtful_values(chart, &self.files)
+            {
+                diff.paths.insert(path.clone(), ReadState::PartlyRead);
+                diff.assumptions.extend(installers::about_values(chart, &self.files));
+            }
+        }
         let unlisted = diff.not_understood().into_iter().filter_map(|path| {
             unlisted_manifest(&path, &self.files)
                 .or_else(|| turned_off(&path, &self.files))

@@ -1,9 +1,6 @@
 //! Leaves out the discovered targets that the repository shows not to be deployed. Their files are then shown
 //! as text. An author could fake these signs, so the gate does not follow them.
 
-use std::collections::BTreeSet;
-
-use countersign_manifest::document::json::{list, text};
 use countersign_manifest::kustomization::{commented_items, resolve, split};
 use countersign_manifest::object;
 use countersign_project::config::{Config, Target};
@@ -20,7 +17,6 @@ pub(super) fn drop_from(config: &mut Config, files: &RepositoryFiles) {
     if config.all_targets().any(|(.., target)| !is_sample_entry_point(target)) {
         retain_targets(config, |target| !is_sample_entry_point(target));
     }
-    drop_values_of_other_charts(config, files);
 }
 
 /// Below the top, the name of the root itself does not count: `clusters/docs` may be a cluster.
@@ -49,56 +45,4 @@ fn is_commented_out(target: &Target, files: &RepositoryFiles) -> bool {
         let text = kustomization_in(above, files).unwrap_or_default();
         commented_items(&text).filter_map(|item| resolve(above, item)).any(|item| is_target(&item))
     })
-}
-
-/// If that leaves a chart without a target, one of them keeps the chart with its default values.
-fn drop_values_of_other_charts(config: &mut Config, files: &RepositoryFiles) {
-    let kept =
-        config.all_targets().filter(|(.., target)| !has_values_of_other_chart(target, files));
-    let mut with_target = BTreeSet::from_iter(
-        kept.filter_map(|(.., target)| Some(target.as_directory()?.path.prefix())),
-    );
-    for environment in config.environments.values_mut() {
-        environment.targets.retain(|_, target| {
-            if !has_values_of_other_chart(target, files) {
-                return true;
-            }
-            target.as_directory_mut().is_some_and(|chart| {
-                chart.helm.values.clear();
-                with_target.insert(chart.path.prefix())
-            })
-        });
-    }
-}
-
-/// Whether a chart is built with a file such as `values-redis.yaml`, most of whose keys it does not name.
-fn has_values_of_other_chart(target: &Target, files: &RepositoryFiles) -> bool {
-    let Some(chart) = target.as_directory() else { return false };
-    let [path] = chart.helm.values.as_slice() else { return false };
-    if environment_in(split(path).1).is_some() {
-        return false;
-    }
-    let directory = chart.path.prefix();
-    let metadata = files.document(&format!("{directory}Chart.yaml"));
-    let dependencies = list(&metadata, "/dependencies");
-    let in_templates = format!("{directory}templates/");
-    let templates = files.paths().filter(|path| path.starts_with(&in_templates));
-    let templates = String::from_iter(templates.filter_map(|path| files.text(path)));
-    // A library may read any key.
-    if !dependencies.is_empty() && templates.contains("include") {
-        return false;
-    }
-    let defaults = files.document(&format!("{directory}values.yaml"));
-    let is_known = |key: &&String| {
-        let is_dependency =
-            |one| ["/name", "/alias"].iter().any(|field| text(one, field) == key.as_str());
-        *key == "global"
-            || defaults.get(key).is_some()
-            || dependencies.iter().any(is_dependency)
-            || templates.contains(&format!(".{key}"))
-    };
-    let values = files.document(path);
-    let keys = values.as_object().into_iter().flat_map(serde_json::Map::keys);
-    let (known, unknown): (Vec<_>, Vec<_>) = keys.partition(is_known);
-    unknown.len() > known.len()
 }

@@ -140,17 +140,17 @@ fn the_files_of_a_test_suite_are_text_but_an_environment_called_test_is_built() 
 }
 
 #[test]
-fn the_values_of_another_chart_are_only_text() {
+fn values_that_may_be_for_another_chart_are_an_assumption() {
     let team = without_project(&[
         ("chart/Chart.yaml", CHART),
         ("chart/templates/web.yaml", SIZE),
         ("chart/values.yaml", "size: small\n"),
         ("chart/values-redis.yaml", "auth: {enabled: true}\nmaster: {count: 1}\n"),
-        ("chart/values-kafka.yaml", "broker: {count: 1}\n"),
     ]);
+    let assumption = "Assumed: chart/ is installed with chart/values-redis.yaml";
     let text = review(&team, "sed -i s/1/2/ chart/values-redis.yaml");
-    assert!(text.contains("Not understood: chart/values-redis.yaml"), "{text}");
-    assert!(!text.contains("unused_value"), "{text}");
+    assert!(text.contains(assumption) && text.contains("+master: {count: 2}"), "{text}");
+    assert_eq!(team.run(&with_programs("cs diff --fail-on data-loss")).0, 1);
     let text = review(&team, "git checkout -q .; sed -i s/small/large/ chart/values.yaml");
-    assert!(text.contains("small -> large") && text.contains("Plan: 1 to change"), "{text}");
+    assert!(text.contains(assumption) && text.contains("small -> large"), "{text}");
 }

@@ -183,7 +183,7 @@ impl Deployment {
     }
 
     /// Whether it is an overlay such as `apps/prod`, whose build is committed as `apps/prod.generated.yaml`,
-    /// and `other` deploys its applications from that file.
+    /// and `other` reads that file and deploys all its applications with the same result.
     fn is_committed_for(&self, other: &Self, project: &str) -> bool {
         let overlay = format!("{project}{}", self.entry.path);
         let is_build = |path: &String| {
@@ -192,7 +192,7 @@ impl Deployment {
                 && ending.is_some_and(|ending| ending.starts_with('.') && !ending.contains('/'))
         };
         let [own, others] = [self, other].map(|deployment| {
-            BTreeSet::from_iter(deployment.nodes.iter().skip(1).map(|node| node.application.id()))
+            BTreeSet::from_iter(deployment.nodes.iter().skip(1).map(Node::fingerprint))
         });
         self.entry.path != other.entry.path
             && other.nodes.iter().any(|node| node.inputs.paths.iter().any(is_build))

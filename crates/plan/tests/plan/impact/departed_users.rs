@@ -240,3 +240,17 @@ fn an_alert_may_move_to_a_new_rule() {
         assert!(is_lost || outcome.of(OLD).is_unconfirmed());
     }
 }
+
+#[test]
+fn a_backend_may_go_with_its_route() {
+    const BACKEND: &str = "gateway.envoyproxy.io/Backend/shop/router";
+    let backend = named(custom("gateway.envoyproxy.io/v1alpha1", "Backend", json!({})), "router");
+    let reference = json!({"group": "gateway.envoyproxy.io", "kind": "Backend", "name": "router"});
+    let user = with(route("a.example", 80), "/spec/rules/0/backendRefs/0", reference);
+    let deleted = folder([backend, user]).delete(BACKEND);
+    let mut table = Table::default();
+    table.row("the route stays", &deleted, "O~", ".");
+    table.row("no route is known", &deleted.clone().without(ROUTE), "O~", ".");
+    table.of("the route goes", &deleted.delete(ROUTE), BACKEND, "M~", ".");
+    table.end();
+}

@@ -203,12 +203,17 @@ fn a_role_binding_gives_a_cluster_role_only_in_its_namespace() {
         [("RoleBinding", "shop", false), ("ClusterRoleBinding", "", true)]
     {
         let binding = object(RBAC, kind, namespace, binding.clone());
-        let outcome = Trial::empty().create(role.clone()).create(binding).run();
+        let outcome = Trial::empty().tree().create(role.clone()).create(binding).run();
         for name in ["ClusterRole//x".to_owned(), format!("{kind}/{namespace}/x")] {
             let flags = &outcome.of(&format!("rbac.authorization.k8s.io/{name}")).flags;
             assert_eq!(flags.contains(&Flag::Escalation), escalates, "{name} with a {kind}");
         }
     }
+    let old = Trial::empty().tree().with(object(RBAC, "ClusterRoleBinding", "", binding.clone()));
+    let outcome = old.create(role).create(object(RBAC, "RoleBinding", "shop", binding)).run();
+    assert!(
+        outcome.of("rbac.authorization.k8s.io/ClusterRole//x").flags.contains(&Flag::Escalation)
+    );
 }
 
 #[test]

@@ -145,6 +145,13 @@ fn a_new_policy_cuts_nothing_off_from_new_or_restricted_pods() {
     let beside_operator = operated.create(policy("blog"));
     let says = "other charts and operators were not examined";
     table.says(&beside_operator.clone().create(blog.clone()), "R~", says);
+    let namesake = named(custom("acme.example/v1", "Database", json!({})), "blog");
+    table.row(
+        "an older namesake",
+        &beside_operator.clone().with(namesake).create(blog.clone()),
+        "O~",
+        ".",
+    );
     table.row("unseen pods", &beside_operator.create(named(blog.clone(), "news")), "O~", ".");
     table.says(&folder([]).create(policy("blog")).create(blog), "A~", "only to new workloads");
     let deny = |direction: &str| {

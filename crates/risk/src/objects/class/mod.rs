@@ -38,7 +38,7 @@ pub(super) use rules::argo_project::matches_repository;
 pub use rules::culprits::dangerous_parts;
 pub(super) use rules::host_access::has_host_access;
 pub use rules::moved_group::is_in_newer_group;
-pub(super) use rules::rbac_diff::{adds_takeover, allows_takeover};
+pub(super) use rules::rbac_diff::{adds_takeover, allows_takeover, is_takeover_only_if_wide};
 
 static NULL: Value = Value::Null;
 

@@ -1,6 +1,6 @@
 //! The roles that each subject has before and after a plan, as far as the plan shows them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use countersign_core::document::ids::ResourceId;
 use countersign_manifest::document::effect::{Facts, Known};
@@ -154,32 +154,14 @@ pub(in crate::objects::class) fn is_held(
 pub(in crate::objects::class) fn holders_have_it(context: &RuleContext<'_>, side: Side) -> bool {
     let role = &context.case.id;
     let Some(rules) = rules_of(context, role, side.other()) else { return false };
-    if may_be_aggregated(context) {
+    // Through an aggregated role, it has holders that no binding shows.
+    if context.incoming(edge_types::AGGREGATES).next().is_some() || has_aggregation_label(context) {
         return false;
     }
     let holders = context.incoming(edge_types::HOLDER).filter(|edge| side.other().has(edge));
     let mut holders = holders.map(|edge| holder(&edge.from, &edge.by, role)).peekable();
     holders.peek().is_some()
         && holders.all(|one| beyond(context, &one, rules, side).first.is_none())
-}
-
-/// The roles that a plan gives by RoleBindings, and by no ClusterRoleBinding.
-pub(super) fn roles_bound_in_namespaces(cases: &[ChangeView<'_>]) -> BTreeSet<ResourceId> {
-    let [in_namespaces, everywhere] = ["RoleBinding", "ClusterRoleBinding"].map(|kind| {
-        let bindings = cases.iter().filter(|case| case.id.group == RBAC && case.id.kind == kind);
-        BTreeSet::from_iter(bindings.filter_map(|case| bound_role(&case.id, case.after)))
-    });
-    &in_namespaces - &everywhere
-}
-
-/// Whether a ClusterRole is new, and only RoleBindings give it to anybody. An older binding had no rules to
-/// show, and so was an escalation itself.
-pub(in crate::objects::class) fn is_new_and_bound_in_namespaces(context: &RuleContext<'_>) -> bool {
-    let role = &context.case.id;
-    context.before().is_null()
-        && !is_built_in_role(&role.name)
-        && !may_be_aggregated(context)
-        && context.plan().roles_bound_in_namespaces().contains(role)
 }
 
 /// The subjects whose workloads get a new image, each with the first of those.
@@ -217,11 +199,9 @@ pub(in crate::objects::class) fn gains_role(
         || context.change_for(account).is_some_and(is_annotated)
 }
 
-/// Through an aggregated role, a role has holders that no binding shows.
-fn may_be_aggregated(context: &RuleContext<'_>) -> bool {
+fn has_aggregation_label(context: &RuleContext<'_>) -> bool {
     let labels = [context.before(), context.after()].map(labels);
-    context.incoming(edge_types::AGGREGATES).next().is_some()
-        || labels.into_iter().flatten().flatten().any(|(key, _)| key.contains("aggregate"))
+    labels.into_iter().flatten().flatten().any(|(key, _)| key.contains("aggregate"))
 }
 
 /// Whether a role, or the role of a binding, exists only on `side`, and has no rules. Charts bring such

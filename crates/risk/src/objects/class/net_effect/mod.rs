@@ -42,7 +42,6 @@ pub(crate) struct NetEffect<'a> {
     edited_ingresses: OnceLock<BTreeMap<ResourceId, ResourceId>>,
     updated_accounts: OnceLock<BTreeMap<String, ResourceId>>,
     grants: OnceLock<Grants>,
-    roles_bound_in_namespaces: OnceLock<BTreeSet<ResourceId>>,
     routes: OnceLock<Routes>,
     network_policies: OnceLock<NetworkPolicies>,
     cilium_policies: OnceLock<CiliumPolicies>,
@@ -60,7 +59,6 @@ impl<'a> NetEffect<'a> {
             edited_ingresses: OnceLock::new(),
             updated_accounts: OnceLock::new(),
             grants: OnceLock::new(),
-            roles_bound_in_namespaces: OnceLock::new(),
             routes: OnceLock::new(),
             network_policies: OnceLock::new(),
             cilium_policies: OnceLock::new(),
@@ -91,10 +89,6 @@ impl<'a> NetEffect<'a> {
 
     pub(super) fn grants(&self) -> &Grants {
         self.grants.get_or_init(|| Grants::new(self.cases, self.facts))
-    }
-
-    fn roles_bound_in_namespaces(&self) -> &BTreeSet<ResourceId> {
-        self.roles_bound_in_namespaces.get_or_init(|| grants::roles_bound_in_namespaces(self.cases))
     }
 
     pub(super) fn routes(&self) -> &Routes {

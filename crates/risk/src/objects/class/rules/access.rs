@@ -49,7 +49,7 @@ fn flag_new_permissions(
     out: &mut Findings,
 ) {
     let is_role = context.kind() == "Role";
-    let is_namespaced = is_role || grants::is_new_and_bound_in_namespaces(context);
+    let is_namespaced = is_role || super::evidence::is_shown(context, Evidence::OnlyRoleBindings);
     let reach = if is_namespaced { Reach::Namespace } else { Reach::Wide };
     let is_held = super::evidence::is_shown(context, Evidence::AlreadyHeld);
     if let Some(permission) = widened.takeover(reach).filter(|_| !is_held) {

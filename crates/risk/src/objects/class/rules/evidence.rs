@@ -163,6 +163,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
             "other-operators.item-deleted",
             "other-operators.sealed-deleted",
             "other-operators.vault-copy-deleted",
+            "platform.route-part-deleted",
             "priorityclass.delete",
             "runtimeclass.delete",
             "secret.withdrawn",
@@ -195,7 +196,7 @@ fn answered_rules(evidence: Evidence) -> &'static [&'static str] {
         // The rule for bindings asks for it.
         Evidence::PlainView => &[],
         // The rules for roles and bindings ask for it.
-        Evidence::AlreadyHeld => &[],
+        Evidence::AlreadyHeld | Evidence::OnlyRoleBindings => &[],
         Evidence::MonitorGone => &["service.deleted"],
         Evidence::OtherPodsServe => &["workload.deleted"],
         Evidence::ParallelRoute => &["ingress.delete"],
@@ -260,6 +261,7 @@ pub(super) fn describe(evidence: Evidence, witness: &str) -> String {
         Evidence::Unread => {
             "no object of this directory names the Secret; readers elsewhere were not examined".to_owned()
         }
+        Evidence::OnlyRoleBindings => format!("is only bound in namespaces, as by {witness}"),
         Evidence::PlainView => "no role of this directory adds a takeover to view".to_owned(),
         Evidence::GeneratedDenial => {
             format!("only allows more, since {witness} generates a policy that denies the rest")

@@ -183,6 +183,12 @@ pub(in crate::objects) fn adds_takeover(held: &[Value], rules: &[Value]) -> bool
     added_permissions(held, rules).takeover(Reach::Wide).is_some()
 }
 
+/// Whether rules allow a takeover in all namespaces, but not in one.
+pub(in crate::objects) fn is_takeover_only_if_wide(rules: &[Value]) -> bool {
+    let permissions = added_permissions(&[], rules);
+    permissions.takeover(Reach::Wide).is_some() && permissions.takeover(Reach::Namespace).is_none()
+}
+
 /// Whether each permission that is lost is gained for the resource that replaces its own.
 pub(super) fn moves_to_newer_apis(before: &[Value], after: &[Value]) -> bool {
     let mut kept = after.to_vec();

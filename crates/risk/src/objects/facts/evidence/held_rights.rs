@@ -11,7 +11,9 @@ use serde_json::Value;
 
 use super::Evidence;
 use crate::objects::assessment::ChangeView;
-use crate::objects::class::{MAX_BINDINGS, adds_takeover, is_built_in_role};
+use crate::objects::class::{
+    MAX_BINDINGS, adds_takeover, is_built_in_role, is_takeover_only_if_wide,
+};
 use crate::objects::facts::graph::{Graph, Node, Side};
 use crate::objects::facts::properties::{binding_subjects, bound_role};
 use crate::objects::facts::{edge_types, kept_grants, references, required_lists};
@@ -26,9 +28,37 @@ pub(super) fn evidence(graph: &Graph<'_>, cases: &[ChangeView<'_>]) -> Vec<Edge>
                 "Role" | "ClusterRole" => search.for_role(change),
                 _ => search.for_binding(change),
             };
-            Some(Evidence::AlreadyHeld.edge(&change.id, witness?))
+            let held = witness.map(|witness| Evidence::AlreadyHeld.edge(&change.id, witness));
+            held.or_else(|| only_role_bindings(graph, change))
         })
         .collect()
+}
+
+/// An old ClusterRole may be bound in other repositories, and an aggregated one through other roles.
+fn has_unseen_holders(role: &ChangeView<'_>) -> bool {
+    let mut labels = members(role.after, "/metadata/labels");
+    (role.id.kind == "ClusterRole" && !role.before.is_null())
+        || is_built_in_role(&role.id.name)
+        || labels.any(|(key, _)| key.contains("aggregate"))
+}
+
+/// Such a ClusterRole allows no more than a Role in each namespace of its bindings.
+fn only_role_bindings(graph: &Graph<'_>, role: &ChangeView<'_>) -> Option<Edge> {
+    if role.id.kind != "ClusterRole"
+        || has_unseen_holders(role)
+        || !is_takeover_only_if_wide(list(role.after, "/rules"))
+    {
+        return None;
+    }
+    let mut users = graph.incoming(&role.id, &[edge_types::GRANTS, edge_types::AGGREGATES]);
+    users.retain(|user| user.after);
+    // The rule for a binding judges its subjects only if those are new.
+    let is_new_role_binding = |user: &Edge| {
+        let binding = graph.node(&user.from).filter(|_| user.from.kind == "RoleBinding");
+        binding.is_some_and(|binding| binding.before.is_none())
+    };
+    let witness = users.first().filter(|_| users.iter().all(is_new_role_binding))?;
+    Some(Evidence::OnlyRoleBindings.edge(&role.id, &witness.from))
 }
 
 /// Each of its searches finds an unchanged binding as the witness.
@@ -40,12 +70,7 @@ struct Search<'g, 'a> {
 impl<'g> Search<'g, '_> {
     fn for_role(&self, role: &ChangeView<'_>) -> Option<&'g ResourceId> {
         let rules = list(role.after, "/rules");
-        // An old ClusterRole may be bound in other repositories, and an aggregated one through other roles.
-        let mut labels = members(role.after, "/metadata/labels");
-        let has_unseen_holders = (role.id.kind == "ClusterRole" && !role.before.is_null())
-            || is_built_in_role(&role.id.name)
-            || labels.any(|(key, _)| key.contains("aggregate"));
-        if has_unseen_holders || !adds_takeover(list(role.before, "/rules"), rules) {
+        if has_unseen_holders(role) || !adds_takeover(list(role.before, "/rules"), rules) {
             return None;
         }
         let mut witness = None;

@@ -96,6 +96,8 @@ pub(crate) enum Evidence {
     PublicIssuer,
     /// The accounts that get a role can already take over as much, through an unchanged binding.
     AlreadyHeld,
+    /// Only RoleBindings give a new ClusterRole that reads Secrets by their names.
+    OnlyRoleBindings,
     /// A Service is deleted together with a monitor that scrapes all its ports.
     MonitorGone,
     /// Unchanged HTTPRoutes send the hosts of a deleted Ingress to the same Services.
@@ -111,7 +113,7 @@ pub(crate) enum Evidence {
 }
 
 impl Evidence {
-    const NAMES: [(Self, &'static str); 34] = [
+    const NAMES: [(Self, &'static str); 35] = [
         (Self::OnlyNewPods, "only-new-pods"),
         (Self::OnlyNewKnownPods, "only-new-known-pods"),
         (Self::AlreadyRestricted, "already-restricted"),
@@ -140,6 +142,7 @@ impl Evidence {
         (Self::NoAccessCheck, "no-access-check"),
         (Self::PublicIssuer, "public-issuer"),
         (Self::AlreadyHeld, "already-held"),
+        (Self::OnlyRoleBindings, "only-role-bindings"),
         (Self::MonitorGone, "monitor-gone"),
         (Self::ParallelRoute, "parallel-route"),
         (Self::NamesUnused, "names-unused"),

@@ -21,6 +21,9 @@ pub(super) const NETWORK_POLICY: (&str, &str) = ("networking.k8s.io", "NetworkPo
 const CILIUM_POLICY: (&str, &str) = ("cilium.io", "CiliumNetworkPolicy");
 const CLUSTERWIDE_POLICY: (&str, &str) = ("cilium.io", "CiliumClusterwideNetworkPolicy");
 
+/// The labels that tell the pods of one application from those of its neighbors.
+const NAME_LABELS: [&str; 3] = ["app", "app.kubernetes.io/name", "k8s-app"];
+
 /// Labels that no manifest has: controllers add them to pods, or Cilium to its endpoints.
 const ADDED_LABELS: [&str; 7] = [
     "*:*",
@@ -85,13 +88,17 @@ pub(super) fn only_new_pods(graph: &Graph<'_>, change: &ChangeView<'_>) -> Optio
     are_new.then(|| Evidence::OnlyNewPods.edge(&change.id, witness.id))
 }
 
-/// A policy that asks for the name of a new workload hardly means the pods of a chart that was not rendered.
+/// A policy that asks for the name of a new workload hardly means the pods of a chart or an operator, unless an
+/// older object has that name too.
 fn only_new_known_pods(graph: &Graph<'_>, policy: &ChangeView<'_>) -> Option<Edge> {
     let known =
         visible_workloads(graph, &policy.id.namespace, &selection(&policy.id, policy.after)?);
     let is_named = |workload: &&&Node<'_>| {
+        let name = &workload.id.name;
         let mut labels = members(policy.after, "/spec/endpointSelector/matchLabels");
-        labels.any(|(_, value)| *value == workload.id.name)
+        let mut neighbors = graph.in_namespace(&policy.id.namespace);
+        labels.any(|(key, value)| NAME_LABELS.contains(&key) && *value == *name)
+            && !neighbors.any(|other| other.id.name == *name && other.before.is_some())
     };
     let witness = known.iter().find(is_named)?;
     let are_new = known.iter().all(|workload| workload.before.is_none());

@@ -16,13 +16,15 @@ use crate::rules::pattern::glob;
 use crate::rules::references::type_name;
 
 /// Types that serve only the objects which name them.
-const NAMED_BY_USERS: [&str; 11] = [
+const NAMED_BY_USERS: [&str; 13] = [
     "/ServiceAccount",
     "argoproj.io/AppProject",
     "cert-manager.io/ClusterIssuer",
     "cert-manager.io/Issuer",
     "external-secrets.io/ClusterSecretStore",
     "external-secrets.io/SecretStore",
+    "gateway.envoyproxy.io/Backend",
+    "gateway.envoyproxy.io/HTTPRouteFilter",
     "gateway.networking.k8s.io/GatewayClass",
     "networking.k8s.io/IngressClass",
     "node.k8s.io/RuntimeClass",
@@ -167,6 +169,18 @@ fn replaces_reference(old: &Value, new: &Value, gone: &ResourceId) -> bool {
     })
 }
 
+/// Whether a route of the Gateway API had an object of its namespace as a backend or a filter.
+fn is_route_through(route: &Node<'_>, gone: &ResourceId) -> bool {
+    let mut parts = route.before.into_iter().flat_map(walk);
+    route.id.group == "gateway.networking.k8s.io"
+        && route.id.namespace == gone.namespace
+        && parts.any(|part| {
+            text(part, "/group") == gone.group
+                && text(part, "/kind") == gone.kind
+                && text(part, "/name") == gone.name
+        })
+}
+
 fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
     let provided = graph.provided(gone, Side::Before);
     // Nothing refers to the writer of a Secret, but only to that Secret.
@@ -216,6 +230,9 @@ fn search(graph: &Graph<'_>, gone: &Node<'_>) -> Option<Edge> {
             && node.before.is_some_and(|old| reads_secret(old, &secrets))
             && written_secrets(graph, node, Side::Before).is_empty()
         {
+            return true;
+        }
+        if is_route_through(node, gone.id) {
             return true;
         }
         let mut links = node.before.into_iter().flat_map(|old| references::extract(node.id, old));
