@@ -371,12 +371,13 @@ fn compare(
     rules: &mut Rules,
     session: &mut Session<'_, '_>,
 ) -> Result<Diff, WorkflowError> {
-    let mut discovered = match rules.is_project() {
-        true => None,
+    let discover = |rules: &mut Rules, session: &mut Session<'_, '_>| match rules.is_project() {
+        true => Ok(None),
         false => {
-            Some(targets::discover_for_change(checkout, range, rules, &mut session.workflow())?)
+            targets::discover_for_change(checkout, range, rules, &mut session.workflow()).map(Some)
         }
     };
+    let mut discovered = discover(rules, session)?;
     rules.confirm_commands(checkout, Some(range), &mut session.workflow())?;
     loop {
         let mut workflow = session.workflow();
@@ -408,6 +409,7 @@ fn compare(
             return Ok(diff);
         }
         rules.allow_downloads();
+        discovered = discover(rules, session)?;
     }
 }
 

@@ -105,6 +105,9 @@ pub(super) fn run(
         }
         waits_for_user.store(false, Ordering::SeqCst);
         rules.allow_downloads();
+        if !rules.is_project() {
+            targets::discover_at(&checkout, &tip, &mut rules, &mut session.workflow())?;
+        }
     }
 }
 

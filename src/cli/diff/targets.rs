@@ -364,7 +364,13 @@ impl Side {
             true => Ok(Default::default()),
             false => {
                 let branches = followed_branches::reached_by(tree, edits, &files, repository);
-                survey_tree(checkout.tree(), tree, &branches, session)
+                survey_tree(
+                    checkout.tree(),
+                    tree,
+                    &branches,
+                    rules.config().gitops.consent,
+                    session,
+                )
             }
         };
         let discovery = Discovery::of_repository(&files, edits.paths, &mut survey)?;

@@ -41,12 +41,12 @@ fn scripted(answer: impl Fn() -> Vec<u8> + Send + Sync + 'static) -> Scripted {
 }
 
 /// Packs a version of `chart` into the repository in `home/site`.
-pub(super) fn publish(home: &Path, chart: &Path, version: &str) {
+pub(crate) fn publish(home: &Path, chart: &Path, version: &str) {
     run(command(home, &format!("helm package --destination site --version {version}")).arg(chart));
     run(&mut command(home, "helm repo index site"));
 }
 
-pub(super) fn file_server(home: &Path) -> Server {
+pub(crate) fn file_server(home: &Path) -> Server {
     Server::start(home, |port| {
         command(home, &format!("python3 -m http.server {port} --bind 127.0.0.1 --directory site"))
     })

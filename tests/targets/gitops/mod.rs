@@ -4,7 +4,7 @@ mod argocd;
 mod artifacts;
 mod as_helm;
 mod controller;
-mod downloads;
+pub(crate) mod downloads;
 mod flux;
 mod git_sources;
 mod init;

@@ -447,3 +447,22 @@ fn two_applications_of_one_name_are_a_conflict_without_internal_names() {
     let full = team.ok(&with_programs("cs -q diff --full"));
     assert!(!full.contains("countersign.invalid"), "{full}");
 }
+
+#[test]
+fn the_comment_of_a_file_that_is_renamed_and_edited_is_not_new() {
+    let web = format!("# Ask before you change this\n{WEB}");
+    let team = without_project(&[("cluster/app.yaml", FLUX), ("app/old.yaml", &web)]);
+    let edit = "mv app/old.yaml app/new.yaml; sed -i 's/web:1.0/web:2.0/; 2s/^/# Fixes the login\\n/' app/new.yaml";
+    assert!(review(&team, edit).contains("Fixes the login"));
+    let text = review(&team, "sed -i /Fixes/d app/new.yaml");
+    assert!(text.contains("web: 1.0 -> 2.0") && !text.contains("Ask before"), "{text}");
+}
+
+#[test]
+fn a_manifest_that_becomes_a_template_of_a_chart_is_rendered() {
+    let team = without_project(&[("web.yaml", WEB), ("a.yaml", &config_map("a"))]);
+    team.write("helm/web/Chart.yaml", CHART);
+    team.write("helm/web/templates/size.yaml", SIZE);
+    let diff = team.json(&with_programs("mv web.yaml helm/web/templates; cs diff"));
+    assert_eq!(diff["paths"]["helm/web/templates/web.yaml"], "rendered", "{diff:#}");
+}

@@ -1,7 +1,8 @@
 //! Without a project, a review finds the clusters that Flux or Argo CD deploys, and no others.
 
 use super::diff::{CLAIM, with_programs, without_project};
-use super::nothing_invented::{CHARTS, RELEASE, WEB, application, review};
+use super::nothing_invented::{CHART, CHARTS, RELEASE, WEB, application, review};
+use crate::targets::gitops::downloads::{file_server, publish};
 use crate::team::requests::team::config_map;
 
 #[test]
@@ -297,4 +298,28 @@ fn an_overlay_and_its_committed_build_are_one_cluster() {
     team.ok("git checkout -q .; cp -r web store; sed -i s/web/store/ apps/prod/web.yaml; save");
     let text = review(&team, "sed -i s/one/two/ store/a.yaml");
     assert!(text.contains("Plan: 1 to change"), "another source makes it a cluster: {text}");
+}
+
+#[test]
+fn a_directory_that_a_downloaded_chart_deploys_is_no_cluster_of_its_own() {
+    let home = tempfile::tempdir().unwrap();
+    let named = |name: &str, source: &str| {
+        application(source).replace("name: app,", &format!("name: {name},"))
+    };
+    let chart = home.path().join("web");
+    std::fs::create_dir_all(chart.join("templates")).unwrap();
+    std::fs::write(chart.join("Chart.yaml"), CHART).unwrap();
+    std::fs::write(chart.join("templates/shop.yaml"), named("shop", "path: parts/shop")).unwrap();
+    publish(home.path(), &chart, "1.0.0");
+    let server = file_server(home.path());
+    let charts =
+        format!("helmCharts: [{{name: web, version: 1.0.0, repo: 'http://{}'}}]\n", server.address);
+    let team = without_project(&[
+        ("bootstrap/root.yaml", &named("root", "path: all")),
+        ("all/kustomization.yaml", &charts),
+        ("parts/shop/app.yaml", &application("path: web")),
+        ("web/a.yaml", &config_map("a")),
+    ]);
+    let text = team.ok(&with_programs("sed -i s/one/two/ web/a.yaml; cs -q diff --download"));
+    assert!(text.contains("Plan: 1 to change") && !text.contains("Not "), "{text}");
 }

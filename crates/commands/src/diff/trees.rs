@@ -87,7 +87,14 @@ impl<'c> TreeComparer<'c> {
         diff.paths.retain(|path, _| {
             !of_other_environments.contains(path) && !is_plan_record(&changes.prefix, path)
         });
-        diff.paths.extend(set_aside.states);
+        // The templates of a chart may also lie in a plain directory, which cannot understand them.
+        let built = BTreeSet::from_iter(changes.built.values().flat_map(|built| &built.sources));
+        let states = set_aside.states.into_iter();
+        diff.paths.extend(
+            states.filter(|(path, state)| {
+                *state != ReadState::NotUnderstood || !built.contains(path)
+            }),
+        );
         diff.build_notes.extend(set_aside.notes);
         diff.broken_files = set_aside.errors.len();
         diff.failures.extend(set_aside.errors);

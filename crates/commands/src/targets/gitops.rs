@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use countersign_change::request::WorkTree;
 use countersign_core::document::exit_code::Code;
-use countersign_project::config::{Config, DirectoryTarget, Gitops};
+use countersign_project::config::{Config, DirectoryTarget, DownloadConsent, Gitops};
 use countersign_project::files;
 use countersign_project::git::{ObjectId, Repository, redact_urls};
 use countersign_project::workflow_error::WorkflowError;
@@ -98,13 +98,27 @@ pub fn survey_tree(
     tree: &WorkTree,
     files: &ObjectId,
     branches: &[String],
+    consent: DownloadConsent,
     session: &mut Session<'_>,
 ) -> Result<(Survey, Vec<String>), WorkflowError> {
     let mut settings = Gitops::default();
     for branch in branches.iter().cloned().chain(tree.branch().ok().flatten()) {
         add_branch(&mut settings, Some(branch));
     }
-    survey_checkout(settings, tree, files, Depth::Outline, session)
+    let (first, branches) =
+        survey_checkout(settings.clone(), tree, files, Depth::Outline, session)?;
+    if consent == DownloadConsent::Withheld
+        || first.entry_points.len() < 2
+        || first.sources.is_empty()
+    {
+        return Ok((first, branches));
+    }
+    // A remote chart or base may hold the applications by which one of them deploys the others.
+    let allow = Vec::from_iter(first.sources.iter().cloned());
+    let settings = Gitops { allow, consent, ..settings };
+    let (mut survey, branches) = survey_checkout(settings, tree, files, Depth::Outline, session)?;
+    survey.sources.extend(first.sources);
+    Ok((survey, branches))
 }
 
 fn add_branch(settings: &mut Gitops, branch: Option<String>) {

@@ -42,6 +42,21 @@ pub(super) struct Comment {
     is_existing: bool,
 }
 
+/// The comments of the files that a change deletes. In a new file, they have only moved.
+pub(super) struct DeletedComments<'e>(BTreeSet<&'e str>);
+
+impl<'e> DeletedComments<'e> {
+    pub(super) fn of(edits: impl Iterator<Item = &'e Edit>) -> Self {
+        let deleted = edits.filter(|edit| edit.deletes_file());
+        let lines = deleted.flat_map(|edit| texts_on(Side::Before, edit.whole_lines()));
+        Self(lines.filter_map(comment_in).collect())
+    }
+
+    pub(super) fn contain(&self, comment: &Comment) -> bool {
+        comment.lines.iter().all(|line| self.0.contains(line.as_str()))
+    }
+}
+
 /// Whether `#` begins a comment in a file. In Markdown it begins a heading, and in CSS a selector.
 pub(super) fn has_hash_comments(path: &str) -> bool {
     const OTHERS: [&str; 9] = ["md", "markdown", "txt", "rst", "html", "css", "js", "json", "xml"];

@@ -15,8 +15,8 @@ use countersign_plan::diff::{self, Side};
 use countersign_plan::source_diff;
 
 use super::comments::{
-    added_comments, comment_in, comment_notes, existing_comments, has_hash_comments,
-    removes_directive,
+    DeletedComments, added_comments, comment_in, comment_notes, existing_comments,
+    has_hash_comments, removes_directive,
 };
 use super::object::{ObjectChange, Part};
 use super::row_values::{MatchedLines, RowValues};
@@ -78,7 +78,7 @@ impl Content {
 }
 
 impl Edit {
-    fn whole_lines(&self) -> &[DiffLine] {
+    pub(super) fn whole_lines(&self) -> &[DiffLine] {
         &self.uncut.as_ref().unwrap_or(&self.diff).lines
     }
 
@@ -322,6 +322,7 @@ pub(super) fn unexplained<'e>(
     // The fields that a rendered edit explains cannot stand for an equal edit of another file too.
     edits.sort_by_key(|(_, reading)| *reading != Reading::Cause);
 
+    let deleted_comments = DeletedComments::of(edits.iter().map(|(edit, _)| *edit));
     let mut comments = Vec::new();
     let mut open = Vec::new();
     for (edit, reading) in edits {
@@ -383,6 +384,7 @@ pub(super) fn unexplained<'e>(
             }
         }
         let mut of_file = added_comments(&explained, &values);
+        of_file.retain(|comment| !deleted_comments.contain(comment));
         // Not in a comment or a log: an old remark may have a secret that no rule finds.
         if context.masker.is_none() && has_hash_comments(&edit.path) {
             of_file.extend(existing_comments(&explained));

@@ -187,6 +187,10 @@ fn compose(
             let reach = " Reaches production.";
             line = [within(room.saturating_sub(reach.len())), vec![Span::text(reach)]].concat();
         }
+        let more = untold.dangers();
+        if untold.dangerous > 0 && width(&line) + width(&more) <= room {
+            line.extend(more);
+        }
         return Headline { alarm, line, errors };
     }
 
@@ -204,7 +208,7 @@ fn compose(
         let upgrade_width = upgrade_in(left).as_deref().map_or(0, width);
         // Beside a danger, other dangers matter more than a version, and that more than the rest.
         if untold.dangerous > 0 && upgrade_width + count_width > left {
-            let more = vec![Span::text(format!(" {} more dangerous.", untold.dangerous))];
+            let more = untold.dangers();
             let upgrade = upgrade_in(left.saturating_sub(width(&more)));
             vec![Some(more), upgrade]
         } else {
@@ -440,6 +444,11 @@ impl Untold {
             .collect();
         let dangerous = untold.iter().filter(|entry| entry.first.description.risk.is_alarm());
         Self { all: untold.len(), dangerous: dangerous.count() }
+    }
+
+    /// ` 2 more dangerous.`
+    fn dangers(&self) -> Line {
+        vec![Span::text(format!(" {} more dangerous.", self.dangerous))]
     }
 
     /// ` 6 more changes, 2 dangerous.`
