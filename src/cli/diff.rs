@@ -388,6 +388,8 @@ fn compare(
         {
             continue;
         }
+        diff.withheld_downloads
+            .extend(discovered.iter().flat_map(|found| found.withheld_downloads.clone()));
         if !is_download_wanted(&diff.missing_downloads, &diff.withheld_downloads, session)? {
             discovered.into_iter().for_each(|discovered| discovered.report_to(&mut diff));
             if !rules.lists_not_deployed() {

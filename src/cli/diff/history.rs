@@ -1,5 +1,6 @@
 //! Runs `diff --history`, and prints what it has found.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -76,9 +77,11 @@ pub(super) fn run(
     }
     let checkout = Checkout::open(&session.workflow())?;
     let tip = checkout.resolve(&args.first.clone().unwrap_or_default().to_string_lossy())?;
-    if !rules.is_project() {
-        targets::discover_at(&checkout, &tip, &mut rules, &mut session.workflow())?;
-    }
+    let discover = |rules: &mut Rules, session: &mut Session<'_, '_>| match rules.is_project() {
+        true => Ok(BTreeSet::new()),
+        false => targets::discover_at(&checkout, &tip, rules, &mut session.workflow()),
+    };
+    let withheld_by_search = discover(&mut rules, session)?;
     rules.confirm_commands(&checkout, None, &mut session.workflow())?;
     let not_deployed = targets::not_deployed_at(&checkout, &tip, &rules)?;
     let waits_for_user = Arc::new(AtomicBool::new(false));
@@ -99,15 +102,14 @@ pub(super) fn run(
             return Ok(Code::Interrupted);
         }
         waits_for_user.store(true, Ordering::SeqCst);
-        if !is_download_wanted(&history.missing_downloads, &history.withheld_downloads, session)? {
+        let withheld = &history.withheld_downloads | &withheld_by_search;
+        if !is_download_wanted(&history.missing_downloads, &withheld, session)? {
             print(&history, session);
             return Ok(Code::Ok);
         }
         waits_for_user.store(false, Ordering::SeqCst);
         rules.allow_downloads();
-        if !rules.is_project() {
-            targets::discover_at(&checkout, &tip, &mut rules, &mut session.workflow())?;
-        }
+        discover(&mut rules, session)?;
     }
 }
 

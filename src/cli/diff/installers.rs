@@ -67,7 +67,7 @@ pub(super) fn about_values(target: &DirectoryTarget, files: &RepositoryFiles) ->
     Some(format!("{}/ is installed with {path}, which may be for another chart", target.path))
 }
 
-/// The values of a chart, if they are in a file such as `values-redis.yaml` and most of their keys have no default.
+/// The values of a chart, if they are in a file such as `values-redis.yaml` and the chart names few of their keys.
 pub(super) fn doubtful_values<'t>(
     target: &'t DirectoryTarget,
     files: &RepositoryFiles,
@@ -75,9 +75,14 @@ pub(super) fn doubtful_values<'t>(
     let [path] = target.helm.values.as_slice() else { return None };
     let [metadata, defaults] = ["Chart.yaml", "values.yaml"]
         .map(|name| files.document(&format!("{}{name}", target.path.prefix())));
+    let directory = format!("{}templates/", target.path.prefix());
+    let templates = files.paths().filter(|path| path.starts_with(&directory));
+    let templates = String::from_iter(templates.filter_map(|path| files.text(path)));
     let is_known = |key: &&str| {
         let mut dependencies = list(&metadata, "/dependencies").iter();
-        defaults.get(key).is_some()
+        *key == "global"
+            || templates.contains(key)
+            || defaults.get(key).is_some()
             || dependencies.any(|one| [text(one, "/name"), text(one, "/alias")].contains(key))
     };
     let values = files.document(path);

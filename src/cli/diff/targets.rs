@@ -45,6 +45,8 @@ pub(super) struct Discovered {
     notes: Vec<String>,
     /// The changed paths of what seems to be an entry point and does not build, each with a note.
     unbuilt: BTreeMap<String, String>,
+    /// What the search would download with consent.
+    pub(super) withheld_downloads: BTreeSet<String>,
 }
 
 impl Discovered {
@@ -269,10 +271,11 @@ pub(super) fn discover_for_change(
     }
     drop_untouched_modules(&mut config, &changed, &files);
     rules.use_targets(config.clone(), session)?;
+    let withheld_downloads = discovery.withheld_downloads();
     let failure = discovery
         .survey_error
         .map(|error| error.because("it is needed to follow the applications of Flux or Argo CD"));
-    Ok(Discovered { files, config, failure, notes: Vec::new(), unbuilt })
+    Ok(Discovered { files, config, failure, notes: Vec::new(), unbuilt, withheld_downloads })
 }
 
 /// A manifest that a kustomization lists and Git lacks. Beside Flux or Argo CD, a script may well write it.
@@ -336,16 +339,18 @@ pub(super) fn not_deployed_at(
     default_not_deployed(rules.config(), &files)
 }
 
-/// Takes the targets of one commit.
+/// Takes the targets of one commit. Returns what the search would download with consent.
 pub(super) fn discover_at(
     checkout: &Checkout,
     commit: &ObjectId,
     rules: &mut Rules,
     session: &mut Session<'_>,
-) -> Result<(), WorkflowError> {
+) -> Result<BTreeSet<String>, WorkflowError> {
     let Side { discovery, config, .. } =
         Side::discover(checkout, commit, Edits::default(), rules, session)?;
-    discovery.survey_error.map_or_else(|| rules.use_targets(config, session), Err)
+    let withheld_downloads = discovery.withheld_downloads();
+    discovery.survey_error.map_or_else(|| rules.use_targets(config, session), Err)?;
+    Ok(withheld_downloads)
 }
 
 impl Side {

@@ -185,14 +185,3 @@ fn the_headline_counts_all_workloads_that_stop() {
     let text = review(&team, "sed -i 's/replicas: ./replicas: 0/' app/*");
     assert!(text.starts_with("OUTAGE: scales Deployment shop/db and 1 more to 0."), "{text}");
 }
-
-#[test]
-fn a_cluster_is_of_the_environment_that_a_word_of_its_name_tells() {
-    let team = without_project(&[
-        ("clusters/internal-production/app.yaml", FLUX),
-        ("clusters/internal-staging/app.yaml", FLUX),
-        ("app/web.yaml", WEB),
-    ]);
-    let text = review(&team, "sed -i 's/replicas: 2/replicas: 0/' app/web.yaml");
-    assert!(text.starts_with("OUTAGE in production and staging:"), "{text}");
-}

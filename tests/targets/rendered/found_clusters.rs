@@ -295,9 +295,10 @@ fn an_overlay_and_its_committed_build_are_one_cluster() {
     let text = review(&team, "sed -i s/one/two/ web/a.yaml");
     assert!(text.contains("Plan: 1 to change"), "{text}");
 
-    team.ok("git checkout -q .; cp -r web store; sed -i s/web/store/ apps/prod/web.yaml; save");
-    let text = review(&team, "sed -i s/one/two/ store/a.yaml");
-    assert!(text.contains("Plan: 1 to change"), "another source makes it a cluster: {text}");
+    team.write("apps/prod/web.yaml", &application("path: web, kustomize: {namePrefix: eu-}"));
+    team.write("web/kustomization.yaml", "resources: [a.yaml]\n");
+    let text = review(&team, "git checkout -q web/a.yaml; save; sed -i s/one/two/ web/a.yaml");
+    assert!(text.contains("shop/eu-a"), "other settings make it a cluster: {text}");
 }
 
 #[test]

@@ -107,14 +107,10 @@ pub fn survey_tree(
     }
     let (first, branches) =
         survey_checkout(settings.clone(), tree, files, Depth::Outline, session)?;
-    if consent == DownloadConsent::Withheld
-        || first.entry_points.len() < 2
-        || first.sources.is_empty()
-    {
+    let allow = Vec::from_iter(first.sources_that_may_link());
+    if consent == DownloadConsent::Withheld || allow.is_empty() {
         return Ok((first, branches));
     }
-    // A remote chart or base may hold the applications by which one of them deploys the others.
-    let allow = Vec::from_iter(first.sources.iter().cloned());
     let settings = Gitops { allow, consent, ..settings };
     let (mut survey, branches) = survey_checkout(settings, tree, files, Depth::Outline, session)?;
     survey.sources.extend(first.sources);

@@ -87,6 +87,13 @@ pub struct Survey {
     pub deploys_own_files: bool,
 }
 
+impl Survey {
+    /// The downloads that may show that one entry point deploys another.
+    pub fn sources_that_may_link(&self) -> BTreeSet<String> {
+        if self.entry_points.len() > 1 { self.sources.clone() } else { BTreeSet::new() }
+    }
+}
+
 impl Deployment {
     fn deploys(&self, candidate: &Candidate) -> bool {
         let reads = |file: &String| {
@@ -183,7 +190,7 @@ impl Deployment {
     }
 
     /// Whether it is an overlay such as `apps/prod`, whose build is committed as `apps/prod.generated.yaml`,
-    /// and `other` reads that file and deploys all its applications with the same result.
+    /// and `other` reads that file and deploys all its applications from the same inputs.
     fn is_committed_for(&self, other: &Self, project: &str) -> bool {
         let overlay = format!("{project}{}", self.entry.path);
         let is_build = |path: &String| {
@@ -192,7 +199,7 @@ impl Deployment {
                 && ending.is_some_and(|ending| ending.starts_with('.') && !ending.contains('/'))
         };
         let [own, others] = [self, other].map(|deployment| {
-            BTreeSet::from_iter(deployment.nodes.iter().skip(1).map(Node::fingerprint))
+            BTreeSet::from_iter(deployment.nodes.iter().skip(1).map(Node::input_key))
         });
         self.entry.path != other.entry.path
             && other.nodes.iter().any(|node| node.inputs.paths.iter().any(is_build))

@@ -168,7 +168,7 @@ fn demand_sharers_of_values(pairs: &[(&Node, &Node)], demand: &mut Demand) {
 
 impl Node {
     /// Differs whenever a build of a skipped application may.
-    fn input_key(&self) -> String {
+    pub(super) fn input_key(&self) -> String {
         let inputs = &self.inputs;
         digest(&(self.fingerprint(), &self.application.object, &inputs.values, &inputs.skipped))
     }

@@ -384,7 +384,9 @@ pub(super) fn unexplained<'e>(
             }
         }
         let mut of_file = added_comments(&explained, &values);
-        of_file.retain(|comment| !deleted_comments.contain(comment));
+        if edit.content.as_ref().is_some_and(|content| content.is_new) {
+            of_file.retain(|comment| !deleted_comments.contain(comment));
+        }
         // Not in a comment or a log: an old remark may have a secret that no rule finds.
         if context.masker.is_none() && has_hash_comments(&edit.path) {
             of_file.extend(existing_comments(&explained));

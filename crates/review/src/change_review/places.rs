@@ -5,6 +5,7 @@ use std::hash::Hash;
 
 use countersign_core::document::ids::Label;
 use countersign_manifest::document::edited_file::{self, OTHER_FILES_TARGET};
+use countersign_manifest::object::is_manifest_name;
 use countersign_project::config::is_production;
 use countersign_project::environment_names::{environment_in, is_variant_folder};
 
@@ -210,8 +211,9 @@ fn place_of(page: &Page<'_>, all: &[Page<'_>], environments_are_guessed: bool) -
     let folder = page.plan.effect.target.folder().unwrap_or_default();
     let is_known = !environments_are_guessed
         || target == environment
-        || folder.split(['/', '-', '_', '.']).any(|word| word == environment)
-        || folder.split('/').any(|name| name == environment);
+        || folder.split('/').any(|name| name == environment)
+        || (is_manifest_name(folder)
+            && folder.split(['/', '-', '_', '.']).any(|word| word == environment));
     let is_alone =
         proposals().filter(|other| other.environment == proposal.environment).count() == 1;
     // Given files apply nowhere. Their environment is only what policies see.

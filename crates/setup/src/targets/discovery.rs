@@ -125,6 +125,11 @@ impl Discovery {
         self.entry_points.as_ref().is_some_and(|found| found.survey.deploys_own_files)
     }
 
+    /// What a search with consent would download, to see whether one entry point deploys another.
+    pub fn withheld_downloads(&self) -> BTreeSet<String> {
+        self.entry_points.iter().flat_map(|found| found.survey.sources_that_may_link()).collect()
+    }
+
     /// The entry point that has a file and does not build, unless another one reads the file.
     pub fn unbuilt_entry_point_of(&self, path: &str) -> Option<&UnbuiltEntryPoint> {
         if self.entry_points.as_ref().is_some_and(|found| found.reaches(path)) {
