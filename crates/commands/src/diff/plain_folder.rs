@@ -26,6 +26,8 @@ pub(super) struct SetAside {
     pub(super) rewritten: BTreeSet<String>,
     /// The files, from the repository root, that no draft has.
     pub(super) states: BTreeMap<String, ReadState>,
+    /// Further such files, whose effect is a guess unless a build reads them.
+    pub(super) doubtful: BTreeSet<String>,
     /// What is wrong with the broken ones.
     pub(super) errors: Vec<WorkflowError>,
     /// Why a file is not understood.
@@ -87,8 +89,7 @@ pub(super) fn make_plannable(changes: &mut ChangeSet, rules: &Rules) -> SetAside
     if !rules.is_project() {
         let doubtful = doubtful_paths(&changes.files, config);
         for file in changes.files.extract_if(.., |file| doubtful.contains(&file.path)) {
-            let path = format!("{}{}", changes.prefix, file.path);
-            set_aside.states.insert(path, ReadState::NotUnderstood);
+            set_aside.doubtful.insert(format!("{}{}", changes.prefix, file.path));
         }
     }
     set_aside

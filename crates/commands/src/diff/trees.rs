@@ -87,14 +87,11 @@ impl<'c> TreeComparer<'c> {
         diff.paths.retain(|path, _| {
             !of_other_environments.contains(path) && !is_plan_record(&changes.prefix, path)
         });
-        // The templates of a chart may also lie in a plain directory, which cannot understand them.
+        diff.paths.extend(set_aside.states);
+        // The templates of a chart may also lie in a plain directory.
         let built = BTreeSet::from_iter(changes.built.values().flat_map(|built| &built.sources));
-        let states = set_aside.states.into_iter();
-        diff.paths.extend(
-            states.filter(|(path, state)| {
-                *state != ReadState::NotUnderstood || !built.contains(path)
-            }),
-        );
+        let unbuilt = set_aside.doubtful.into_iter().filter(|path| !built.contains(path));
+        diff.paths.extend(unbuilt.map(|path| (path, ReadState::NotUnderstood)));
         diff.build_notes.extend(set_aside.notes);
         diff.broken_files = set_aside.errors.len();
         diff.failures.extend(set_aside.errors);
