@@ -306,7 +306,13 @@ fn search_folder(path: &Path, found: &mut KeySearch) -> Result<(), SignerError> 
         let Some(private) = name.strip_suffix(".pub").filter(|name| name.starts_with("id_")) else {
             continue;
         };
-        let Ok(line) = files::read_path(&behind_link(path.join(&name)), 16 << 10) else { continue };
+        if path.join(&name).is_symlink() {
+            found.searched.push(format!(
+                "{name} is a symlink, which is not followed; load its key with `ssh-add`"
+            ));
+            continue;
+        }
+        let Ok(line) = files::read_path(&path.join(&name), 16 << 10) else { continue };
         let public = match PublicKey::from_openssh(&String::from_utf8_lossy(&line)) {
             Ok(public) => public,
             Err(KeyError::Kind(kind)) => {
@@ -316,18 +322,10 @@ fn search_folder(path: &Path, found: &mut KeySearch) -> Result<(), SignerError> 
             Err(_) => continue,
         };
         count += 1;
-        add_candidate(
-            found,
-            Candidate { public, location: KeySpec::File(behind_link(path.join(private))) },
-        );
+        add_candidate(found, Candidate { public, location: KeySpec::File(path.join(private)) });
     }
     found.searched.push(format!("{}: {count} usable in id_*.pub", path.display()));
     Ok(())
-}
-
-/// Managers of dotfiles put symlinks into `~/.ssh`. The file behind one must still be private.
-fn behind_link(path: PathBuf) -> PathBuf {
-    if path.is_symlink() { path.canonicalize().unwrap_or(path) } else { path }
 }
 
 fn add_candidate(found: &mut KeySearch, candidate: Candidate) {

@@ -208,13 +208,14 @@ fn an_agent_that_the_ssh_configuration_names_signs_beside_the_usual_one() {
 }
 
 #[test]
-fn a_key_is_found_behind_the_links_of_a_manager_of_dotfiles() {
+fn a_key_behind_a_link_is_not_used_and_the_search_says_why() {
     let (ssh, dotfiles) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let key = keygen(dotfiles.path(), "id_ed25519", &["-t", "ed25519", "-N", ""]);
+    keygen(dotfiles.path(), "id_ed25519", &["-t", "ed25519", "-N", ""]);
     for name in ["id_ed25519", "id_ed25519.pub"] {
         std::os::unix::fs::symlink(dotfiles.path().join(name), ssh.path().join(name)).unwrap();
     }
     let places = KeySearchPaths { ssh: Some(ssh.path()), agent: None };
-    let signer = resolve(None, places, &|_| true, &mut passphrase::never_prompt).unwrap();
-    assert_eq!(signer.public(), &public_of(&key));
+    let found = find_keys(places).unwrap();
+    assert!(found.candidates.is_empty());
+    assert!(found.searched.iter().any(|line| line.contains("id_ed25519.pub is a symlink")));
 }
